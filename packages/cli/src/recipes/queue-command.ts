@@ -4,6 +4,7 @@ import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import { baseName } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
 import {
+  ADMISSIONS_NODE,
   CLAIMS_DIRECTORY,
   ENTRIES_DIRECTORY,
   FLAT_JOB,
@@ -129,6 +130,9 @@ export async function runQueue(args: readonly string[], environment: Environment
     return 0
   } catch (error) {
     if (!isZooKeeperError(error, 'NO_AUTH')) throw error
+    // Only the recipe knows why limits would lock a worker out.
+    if (limits !== null && error.path === path && error.message.includes(ADMISSIONS_NODE))
+      throw new CommandError(shownText(error.message))
     const change = values['run-now'] === undefined ? 'Without acl.inherit, changing a protected queue' : 'Moving a protected job'
     const advice = `set TSKEEPER_AUTH='digest user:password'. ${change} needs the permission admin`
     throw new CommandError(`No permission for ${shownText(error.path ?? path)}: ${advice}`)

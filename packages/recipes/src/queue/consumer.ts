@@ -91,6 +91,8 @@ interface Source<T> extends QueueSettings {
   giveBack(entry: TakenEntry): Promise<void>
   /** Releases an entry, and skips it for `delayMs`. */
   passOver(entry: TakenEntry, delayMs: number, isCounted: boolean): Promise<void>
+  /** Resolves when the queue has a `runningMax`. */
+  untilMaximumIsSet(signal: AbortSignal): Promise<void>
   decode(data: Uint8Array): T
 }
 
@@ -386,7 +388,7 @@ export class Consumer<T> implements ConsumerSlots {
     } catch (error) {
       if (isSessionExpiredError(error) || isZooKeeperError(error, 'CLOSED')) return entry.release()
       loggerOf(this.#zk).error(
-        `the job ${entry.path} could not be moved after attempt ${entry.attempt}, so this consumer holds it for a while`,
+        `the job ${entry.path} could not be moved after attempt ${entry.attempt}, so this consumer holds or skips it for a while`,
         logFieldsOf(entry.path, error),
       )
       const pauseMs = Math.max(delayMs, handlerBackoffMs(this.#zk, entry.attempt))
@@ -397,8 +399,12 @@ export class Consumer<T> implements ConsumerSlots {
       this.isolation?.end(entry, false)
       this.#onFreeSlot()
       using delay = new Cancellation(this.#zk, 'holding a job', { signal: this.#stop.signal, deadlineMs: pauseMs })
-      await untilAborted(delay.signal, entry.signal)
-      await this.#return(slot, isCounted || entry.isOver ? entry.release() : this.#source.giveBack(entry))
+      using holding = combineAbortSignals(delay.signal, entry.signal)
+      const endMs = this.#zk.runtime.clock.monotonicMs() + pauseMs
+      // Held claims would fill a maximum of running jobs, and so stop the queue.
+      await this.#source.untilMaximumIsSet(holding.signal).catch(() => untilAborted(holding.signal))
+      const restMs = holding.signal.aborted ? 0 : endMs - this.#zk.runtime.clock.monotonicMs()
+      await this.#return(slot, this.#source.passOver(entry, restMs, isCounted || entry.isOver))
     }
   }
 }

@@ -390,10 +390,10 @@ export class EntryClaimer {
       await entry.fail({ reason })
       logger.error(`the job ${path} has moved to ${this.#queue.path}/failed, because ${reason}`, logFieldsOf(path))
     } catch (error) {
-      if (entry.signal.aborted) await entry.release()
-      else logger.error(`the job ${path} keeps failing but could not be moved, and is skipped`, logFieldsOf(path, error))
-      // Retry later after a quota or memory error. Otherwise keep the claim until the session ends, so the entry blocks no others.
-      if (isQuotaOrMemoryError(error)) await this.skip(entry, handlerBackoffMs(this.#zk, entry.attempt))
+      if (entry.signal.aborted) return await entry.release()
+      logger.error(`the job ${path} keeps failing but could not be moved, and is skipped`, logFieldsOf(path, error))
+      // Only a quota or memory error passes by itself. Retries after the others would use up the queue's rate.
+      await this.skip(entry, isQuotaOrMemoryError(error) ? handlerBackoffMs(this.#zk, entry.attempt) : Number.POSITIVE_INFINITY)
     }
   }
 }

@@ -26,7 +26,7 @@ export interface PickedEntries {
 export class EntryPicker {
   readonly #zk: ZooKeeper
   readonly #isRankTime: boolean
-  /** Entries that could not be moved because of a quota or memory limit. Maps each name to the time until which `pick` skips it. */
+  /** Entries that could not be moved. Maps each name to the time until which `pick` skips it. */
   readonly #passedOver = new Map<string, number>()
   /** For each priority, when repeatedly failing jobs stop yielding to other jobs: at the first claim of that priority after this time. */
   readonly #turns = new Map<number, number>()

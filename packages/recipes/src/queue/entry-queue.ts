@@ -155,6 +155,7 @@ export class EntryQueue<T = NoCodec> {
       take: this.#taker.take.bind(this.#taker),
       giveBack: (entry: TakenEntry) => this.#claimer.giveBack(entry),
       passOver: this.#claimer.skip.bind(this.#claimer),
+      untilMaximumIsSet: (signal: AbortSignal) => this.limits.untilMaximumIsSet(signal),
       decode: (data: Uint8Array) => this.decode(data),
     }
     await new Consumer(this.zk, source, handler, options).run()

@@ -15,14 +15,17 @@ import {
   decodeText,
   isZooKeeperError,
   type NodeValue,
+  OPEN_ACL,
   Perm,
   READ_ACL,
   retries,
   type TransactionOperation,
   type ZooKeeper,
+  ZooKeeperError,
 } from '@tskeeper/client'
 import { checks, expectingErrors, layouts } from '../argument-rules.ts'
 import { ensureDirectory, readNode, rootClientOf } from '../nodes/directory.ts'
+import { hasHiddenPasswords, nearestAcl } from '../nodes/existing-acl.ts'
 import { LostWrite, writeAtMostOnce } from '../nodes/lost-write.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { backOffUntilConnected, isSessionExpiredError, isTransientError, retryAcrossSessions } from '../session/retry.ts'
@@ -78,6 +81,11 @@ export class QueueLimiter {
   /** Whether the queue has a limit. Usually needs no request. */
   async areSet(signal: AbortSignal): Promise<boolean> {
     return (await unlessAborted(signal, this.#watch().value)) !== null
+  }
+
+  async untilMaximumIsSet(signal: AbortSignal): Promise<void> {
+    for (let watch = this.#watch(); !(await unlessAborted(signal, watch.value))?.runningMax; watch = this.#watch())
+      await unlessAborted(signal, watch.ended)
   }
 
   /** Finds out how many entries may be claimed now. Returns null, usually without a request, if the queue has no limits. */
@@ -175,10 +183,27 @@ export class QueueLimiter {
 
   /** Creates the admissions if `change` could not, or they were deleted. The check leaves no node behind if the limits are gone, too. */
   async #createAdmissions(signal: AbortSignal): Promise<null> {
-    const acl = (await settingAcl(this.#zk, this.#queue, this.#acl, signal)) ?? this.#acl
+    const acl = (await settingAcl(this.#zk, this.#queue, this.#acl, signal)) ?? (await this.#substituteAcl(signal))
     const operations = [{ type: 'check', path: this.#limits, version: -1 } as const, this.#admissionsCreation(acl)]
     await expectingErrors(() => this.#zk.multi(operations, ONCE))
     return null
+  }
+
+  /**
+   * The ACL with which a consumer creates the admissions if the queue's is hidden. The open ACL inherits the queue's under `acl.inherit`,
+   * which suffices only if all consumers may write. Otherwise a consumer can name itself, but no other user.
+   */
+  async #substituteAcl(signal: AbortSignal): Promise<readonly Acl[]> {
+    const masked = await retryAcrossSessions(this.#zk, signal, () => nearestAcl(this.#zk, this.#queue)).catch((error: unknown) =>
+      isZooKeeperError(error, 'NO_AUTH') ? [] : Promise.reject(error),
+    )
+    const consumers = masked.filter(({ perms }) => (perms & Perm.create) !== 0 && (perms & Perm.delete) !== 0)
+    if (consumers.every(({ perms }) => (perms & Perm.write) !== 0)) return OPEN_ACL
+    if (consumers.length === 1)
+      return hasHiddenPasswords(consumers) ? consumers.map(({ perms }) => ({ perms, scheme: 'auth', id: '' })) : consumers
+    const remedy = 'set the limits with the permission admin or the option acl, or give its workers the permission write'
+    const message = `${this.#queue} has several users that may take jobs, and not all could write ${this.#admissions}: ${remedy}`
+    throw new ZooKeeperError('NO_AUTH', message, { path: this.#queue })
   }
 
   /** Consumers need no permission `write` elsewhere, so the node grants it to all that may create claims. */
@@ -206,6 +231,8 @@ export class QueueLimiter {
       if (text === null && hasAdmissions) operations.push({ type: 'delete', path: this.#admissions })
       // Create the admissions at once, because consumers may find no quota left for them.
       if (text !== null && !hasAdmissions && acl !== null) operations.push(this.#admissionsCreation(acl))
+      // With a hidden ACL, the first consumer creates them. Refuse the limits if it will be unable to.
+      if (text !== null && !hasAdmissions && acl === null) await this.#substituteAcl(signal)
       try {
         const outcome = await writeAtMostOnce(zk, this.#limits, signal, (once) =>
           changes.track(expectingErrors(() => zk.multi(operations, once))),

@@ -377,7 +377,9 @@ abstract class Queue<T> implements TakeSide {
    * claims count toward `runningMax` only.
    *
    * The limits are the node `<path>/_tskeeper_limits`. Its permissions, ACL, quota and lost replies are those of `pause`. Consumers count
-   * their claims in a second node, `<path>/_tskeeper_admissions`, and reject with `NO_AUTH` if they may not read and write it.
+   * their claims in a second node, `<path>/_tskeeper_admissions`, and reject with `NO_AUTH` if they may not read and write it. It gets
+   * the queue's ACL plus `write`. If this client cannot copy that ACL, and several users may take jobs, the call rejects with `NO_AUTH`
+   * unless all of them have `write`. After you change the queue's ACL, remove the limits and set them again.
    *
    * ```ts
    * await queue.setLimits({ runningMax: 5, rate: { count: 100, windowMs: 60_000 } })

@@ -1,4 +1,5 @@
-import { CREATOR_ALL_ACL, Perm, READ_ACL, silentLogger } from '@tskeeper/client'
+import { createHash } from 'node:crypto'
+import { type Acl, CREATOR_ALL_ACL, Perm, READ_ACL, silentLogger } from '@tskeeper/client'
 import { expect, test, vi } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue, textCodec } from '../../src/index.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
@@ -122,6 +123,35 @@ test.each(['countHardLimit=25', 'byteHardLimit=1500'])('a limited queue can be d
   expect((await zk.get(ADMISSIONS)).stat.version).toBeGreaterThan(5)
 })
 
+test.each(['before', 'after'])('jobs that cannot move at a byte quota do not fill a maximum that is set %s', async (when) => {
+  await using world = await World.start({ enforceQuota: true })
+  const error = vi.fn()
+  const zk = await world.client({ logger: { ...silentLogger, error } })
+  await zk.create('/app')
+  await zk.create('/zookeeper/quota/app/zookeeper_limits', 'count=-1,bytes=-1=;byteHardLimit=5000', { withParents: true })
+  await zk.create('/zookeeper/quota/app/zookeeper_stats', 'count=1,bytes=0')
+  const [queue, stop] = [new FifoQueue(zk, PATH, { codec: textCodec }), new AbortController()]
+  for (const job of ['bad', 'bad']) await queue.put(job.padEnd(1_800))
+  if (when === 'before') await queue.setLimits({ runningMax: 2 })
+  const seen: string[] = []
+  const handler = (job: string): unknown => (seen.push(job.trim()) && job === 'good' ? stop.abort() : Promise.reject(new Error()))
+  const processing = queue.process(handler, { backoff: HOUR_MS, signal: stop.signal })
+  await until(() => error.mock.calls.filter(([message]) => message.includes('could not be moved')).length === 2)
+  await queue.setLimits({ runningMax: 2 })
+  await queue.put('good')
+  await processing
+  expect(seen).toEqual(['bad', 'bad', 'good'])
+})
+
+test('an exhausted job that is too large to move fills neither limit', async () => {
+  await using world = await World.start()
+  const queue = new FifoQueue(await world.client({ logger: silentLogger }), PATH, { attemptsMax: 1 })
+  const [large, small] = [await queue.put(new Uint8Array(0xfffff - 300)), await queue.put('small')]
+  await (await queue.take()).release()
+  await queue.setLimits({ runningMax: 1, rate: { count: 2, windowMs: HOUR_MS } })
+  expect([(await queue.poll())?.path, await queue.cancel(large), await queue.failed.size()]).toEqual([small, true, 0])
+})
+
 test.each([Perm.all, Perm.all & ~Perm.admin])(
   'strangers cannot change the limits of a queue with the permissions %i',
   async (perms) => {
@@ -153,6 +183,50 @@ test('workers need no permission write on the queue', async () => {
   await new FifoQueue(zk, PATH).setLimits({ runningMax: 2 })
   await worker.limits()
   await expect(worker.poll()).rejects.toMatchObject({ code: 'NO_AUTH', path: ADMISSIONS })
+})
+
+const loginOf = (user: string) => ({ auth: [{ scheme: 'digest', auth: `${user}:secret` }], logger: silentLogger })
+
+/** An ACL from a text such as `web:crw worker:cdr`. */
+function aclOf(roles: string): Acl[] {
+  const bits = { c: Perm.create, d: Perm.delete, r: Perm.read, w: Perm.write, a: Perm.admin }
+  return roles.split(' ').map((role) => {
+    const [user, letters = ''] = role.split(':')
+    const perms = Object.entries(bits).reduce((sum, [letter, bit]) => sum + (letters.includes(letter) ? bit : 0), 0)
+    if (user === 'anyone') return { perms, scheme: 'world', id: user }
+    return { perms, scheme: 'digest', id: `${user}:${createHash('sha1').update(`${user}:secret`).digest('base64')}` }
+  })
+}
+
+test.each([
+  { roles: 'web:crw one:cdr', setter: 'web', workers: ['one', 'one'] },
+  { roles: 'web:crw one:cdr', setter: 'one', workers: ['one', 'one'] },
+  { roles: 'web:crw anyone:cdr', setter: 'web', workers: ['one', 'two'] },
+  { roles: 'web:crw one:cdrw two:cdrw', setter: 'web', workers: ['one', 'two'] },
+  { roles: 'web:crw one:cdr two:cdra', setter: 'two', workers: ['one', 'two'] },
+])('workers obey limits under inherited ACLs: %j', async ({ roles, setter, workers }) => {
+  await using world = await World.start({ 'acl.inherit': '/' })
+  const stranger = await world.client()
+  const queueOf = async (user: string) => new FifoQueue(await world.client(loginOf(user)), PATH)
+  await stranger.create('/app', '', { acl: aclOf(roles) })
+  await fill(await queueOf('web'), 4)
+  await (await queueOf(setter)).setLimits({ runningMax: 2, rate: { count: 9, windowMs: HOUR_MS } })
+  const queues = await Promise.all(workers.map(queueOf))
+  for (const queue of queues) expect(await queue.poll()).not.toBeNull()
+  for (const queue of queues) expect(await queue.poll()).toBeNull()
+  if (!roles.includes('anyone')) await expect(stranger.set(ADMISSIONS, '')).rejects.toMatchObject({ code: 'NO_AUTH' })
+})
+
+test('limits that would lock a worker out are refused', async () => {
+  await using world = await World.start({ 'acl.inherit': '/' })
+  const [zk, acl] = [await world.client(loginOf('web')), aclOf('web:crw one:cdr two:cdr')]
+  await zk.create('/app', '', { acl })
+  await fill(new FifoQueue(zk, PATH), 3)
+  const refusal = { code: 'NO_AUTH', message: expect.stringContaining('give its workers the permission write') }
+  await expect(new FifoQueue(zk, PATH).setLimits({ runningMax: 2 })).rejects.toMatchObject(refusal)
+  expect(await zk.exists(LIMITS)).toBeNull()
+  await new FifoQueue(zk, PATH, { acl }).setLimits({ runningMax: 2 })
+  for (const user of ['one', 'two']) expect(await new FifoQueue(await world.client(loginOf(user)), PATH).poll()).not.toBeNull()
 })
 
 test.each(['unreadable', 'invalid'])('a worker warns of %s limits, and goes on', async (problem) => {
