@@ -1,7 +1,7 @@
 // Tells a consumer that waits behind others whether they leave an entry unclaimed.
 //
 // It polls a queue that has entries or is in use, because a watch would wake every waiter for every job. It watches a queue that stays
-// empty, and goes back to polling at the first event.
+// empty, and goes back to polling at the first event. While a limit is reached, the entries do not matter, so it sends no requests.
 
 import type { ZooKeeper } from '@tskeeper/client'
 import { layouts } from '../argument-rules.ts'
@@ -33,6 +33,8 @@ export class EntryProbe implements WorkProbe {
   #cversion: number | null = null
   /** Whether the last poll found the queue empty, and unchanged since the poll before. */
   #isQuiet = false
+  /** If the limits admitted no claim when last asked: until when, on the monotonic clock. A change sets the time to 0. */
+  #refusal: { untilMs: number } | null = null
 
   constructor(queue: ListedQueue, picker: EntryPicker, signal: AbortSignal) {
     this.#queue = queue
@@ -60,7 +62,11 @@ export class EntryProbe implements WorkProbe {
 
   /** Lists the queue only if an entry is due, or a balance has changed. A job that is put, claimed and finished changes neither balance. */
   async #poll(): Promise<boolean> {
-    const [{ zk, path, limits }, signal] = [this.#queue, this.#signal]
+    const [{ zk, path }, signal] = [this.#queue, this.#signal]
+    if (this.#refusal !== null && (zk.runtime.clock.monotonicMs() < this.#refusal.untilMs || (await this.#isAtLimit()))) {
+      retainQueueView(zk, this.#entries)
+      return false
+    }
     const statOf = async (directory: string) =>
       (await retryInSession(zk, signal, () => zk.exists(directory))) ?? { numChildren: 0, cversion: 0 }
     const entries = await statOf(this.#entries)
@@ -80,6 +86,16 @@ export class EntryProbe implements WorkProbe {
     this.#balances = balances
     // Cache the due time only if the listing agrees with the Stats' child counts: an entry may have been claimed between the reads.
     this.#dueMs = names.length === 0 && backlog.size - (claims?.length ?? 0) === unclaimedCount ? nextMs : 0
-    return names.length > 0 && (await limits.admit(signal))?.count !== 0
+    return names.length > 0 && !(await this.#isAtLimit())
+  }
+
+  async #isAtLimit(): Promise<boolean> {
+    const { zk, limits } = this.#queue
+    this.#refusal = null
+    const admission = await limits.admit(this.#signal)
+    if (admission?.count !== 0) return false
+    const refusal = (this.#refusal = { untilMs: zk.runtime.clock.monotonicMs() + admission.waitMs })
+    void admission.changed.then(() => (refusal.untilMs = 0))
+    return true
   }
 }

@@ -1,13 +1,14 @@
 // What a job costs the servers as the fleet grows, counted on the wire in virtual time.
 
 import type { ZooKeeper } from '@tskeeper/client'
-import { FifoQueue } from '@tskeeper/recipes'
+import { FifoQueue, type QueueLimits } from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
 import { frameSplitter } from '../../../../tests/support/raw-connection.ts'
 import { serverAddress } from '../../src/world/server-node.ts'
 import { LONG_SESSION_MS, sleep, WorkerFleet } from './worker-fleet.ts'
 
 const [LIST, PING, MULTI, EVENT] = [8, 11, 14, -1]
+const DEFAULT_SESSION_MS = 30_000
 
 /** Splits a stream into the frames that follow the handshake. */
 function framesOf(onFrame: (frame: Buffer) => void): (bytes: Uint8Array) => void {
@@ -103,6 +104,47 @@ test('with delayed jobs, idle workers do not list the queue for each new job', a
   // Advancing the wait queue takes about a dozen listings. A poll by each worker would add 60.
   expect(counts.lists / 5).toBeLessThan(20)
 })
+
+test('workers that wait at a limit send no more requests than those that wait for delayed jobs', async () => {
+  const countRequests = async (limits: Partial<QueueLimits> | null): Promise<number> => {
+    const fleet = await WorkerFleet.start(1, 'FifoQueue', DEFAULT_SESSION_MS)
+    for (const job of 'abc') fleet.put(job, { delayMs: limits === null ? 3_600_000 : 0 })
+    fleet.site.boot(fleet.site.addMachine(), (zk) => new FifoQueue(zk, '/jobs').setLimits(limits ?? {}))
+    await fleet.site.pass(1_000)
+    const counts = countTraffic(fleet)
+    for (let count = 0; count < 3; count++)
+      fleet.addWorker((_job, _context, machine) => sleep(machine, limits?.rate ? 0 : 3_600_000), { concurrency: 2 })
+    await fleet.site.pass(3_000)
+    counts.requests = 0
+    await fleet.site.pass(30_000)
+    return counts.requests
+  }
+  const delayed = await countRequests(null)
+  for (const limits of [{ runningMax: 1 }, { rate: { count: 1, windowMs: 3_600_000 } }])
+    expect(await countRequests(limits)).toBeLessThan(delayed)
+})
+
+test.each([{ runningMax: 1 }, { rate: { count: 1, windowMs: 5_000 } }])(
+  'a worker that rests at the limit %j still passes a frozen one within 1.2 s',
+  async (limits) => {
+    const fleet = await WorkerFleet.start(1, 'FifoQueue', DEFAULT_SESSION_MS)
+    for (const job of 'ab') fleet.put(job)
+    fleet.site.boot(fleet.site.addMachine(), (zk) => new FifoQueue(zk, '/jobs').setLimits(limits))
+    await fleet.site.pass(1_000)
+    const startsMs: number[] = []
+    const addWorker = () => fleet.addWorker((_job, _context, machine) => startsMs.push(fleet.nowMs) && sleep(machine, 5_000))
+    const first = addWorker()
+    await fleet.site.pass(500)
+    first.stop.abort()
+    const frozen = addWorker()
+    await fleet.site.pass(500)
+    addWorker()
+    frozen.machine.pause()
+    await fleet.until(() => startsMs.length === 2, 10_000, 'the frozen worker is not passed')
+    // The rest is for the round trips of the claim.
+    expect((startsMs[1] ?? 0) - (startsMs[0] ?? 0) - 5_000).toBeLessThan(1_300)
+  },
+)
 
 test('after five quiet minutes, one more delayed job makes no idle worker download the others', async () => {
   const fleet = await WorkerFleet.start(1)
