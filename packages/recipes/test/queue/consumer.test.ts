@@ -435,6 +435,9 @@ test.each([
 
 test('GiveBackError refuses a delay that is no number, and keeps its cause', () => {
   expect(() => new GiveBackError({ delayMs: Number.NaN })).toThrow(/delayMs.*a number of milliseconds/)
+  // `headers.get` gives null, and JavaScript lets it pass as a message.
+  for (const message of ['429', undefined, null as never])
+    expect(() => new GiveBackError(message, { delayMs: Number.NaN })).toThrow(/delayMs is NaN/)
   expect(new GiveBackError('why', { cause: 7 })).toMatchObject({ message: 'why', cause: 7, delayMs: null })
 })
 
