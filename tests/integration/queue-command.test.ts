@@ -262,6 +262,49 @@ test('--discard works in a paused queue at its quota', async () => {
   expect(await queueCommand(server, '/mails --discard all --yes')).toMatchObject({ code: 0, out: '1 job discarded\n' })
 })
 
+test.each([
+  { perms: Perm.all, isBusy: false, isPaused: false },
+  { perms: Perm.all, isBusy: true, isPaused: true },
+  { perms: Perm.all, isBusy: false, isPaused: true },
+  { perms: Perm.all & ~Perm.admin, isBusy: false, isPaused: true },
+])('--cancel and --empty work in a limited queue at its quota: %o', async ({ perms, isBusy, isPaused }) => {
+  await using server = await ServerFixture.start({ enforceQuota: true, 'acl.inherit': '/' })
+  await using zk = await connect(`127.0.0.1:${server.port}`, { auth: [{ scheme: 'digest', auth: LOGIN }] })
+  await zk.create('/mails', '', { acl: [{ perms, scheme: 'auth', id: '' }] })
+  await zk.create('/zookeeper/quota/mails/zookeeper_limits', 'count=-1,bytes=-1=;countHardLimit=60', { withParents: true })
+  await zk.create('/zookeeper/quota/mails/zookeeper_stats', 'count=1,bytes=0')
+  const [queue, paths, login] = [new FifoQueue(zk, '/mails'), [] as unknown[], { TSKEEPER_AUTH: `digest ${LOGIN}` }]
+  await queue.put('first')
+  await using _ = isBusy ? await queue.take() : null
+  const fill = async (): Promise<unknown> => paths.push(await queue.put('job')) && fill()
+  await expect(fill()).rejects.toMatchObject({ code: 'QUOTA_EXCEEDED' })
+  await queue.setLimits({ runningMax: 1 })
+  if (isPaused) await queue.pause()
+  expect(await queueCommand(server, `/mails --cancel ${paths.at(-1)}`, login)).toMatchObject({ code: 0, error: '' })
+  expect([(await queueCommand(server, '/mails --empty --yes', login)).code, await queue.size()]).toEqual([0, Number(isBusy)])
+})
+
+test.each([false, true])('--run-now needs the permission admin to copy password hashes, as it says: %s', async (isAdmin) => {
+  await using server = await ServerFixture.start({ 'acl.inherit': '/' })
+  await using zk = await connect(`127.0.0.1:${server.port}`, { auth: [{ scheme: 'digest', auth: LOGIN }] })
+  await zk.create('/mails', '', { acl: [{ perms: isAdmin ? Perm.all : Perm.all & ~Perm.admin, scheme: 'auth', id: '' }] })
+  const path = await new FifoQueue(zk, '/mails').put('job', { delayMs: 3_600_000 })
+  const { code, error } = await queueCommand(server, `/mails --run-now ${path}`, { TSKEEPER_AUTH: `digest ${LOGIN}` })
+  expect([code, error.includes('needs the permission admin')]).toEqual(isAdmin ? [0, false] : [1, true])
+})
+
+test.each(['failed', 'entries', 'taken', 'waiting'])('a tenant named %s is a queue like the others', async (name) => {
+  await using server = await ServerFixture.start()
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  const paths = ['/hooks/acme', `/hooks/${name}`]
+  for (const path of paths) {
+    await failJobs(new FifoQueue(zk, path), 1)
+    await new FifoQueue(zk, path).put('job')
+  }
+  const { queues } = JSON.parse((await queueCommand(server, '/hooks --json')).out)
+  expect(queues).toMatchObject(paths.map((path) => ({ path, waiting: 1, failed: 1 })))
+})
+
 test.each([Perm.all, Perm.all & ~Perm.admin])(
   'strangers cannot change the pause of a queue with the permissions %i',
   async (perms) => {
@@ -453,8 +496,8 @@ test.each(['--cancel', '--run-now'])('%s adds no open node to a protected queue'
   })
   expect((await queueCommand(server, `/mails ${action} ${path}`, { TSKEEPER_AUTH: `digest ${LOGIN}` })).code).toBe(0)
   const { acl } = await zk.getAcl('/mails')
-  for (const node of ['taken', ...(await zk.children('/mails/entries')).map((name) => `entries/${name}`)])
-    expect((await zk.getAcl(`/mails/${node}`)).acl).toEqual(acl)
+  expect(await zk.exists('/mails/taken')).toBeNull()
+  for (const name of await zk.children('/mails/entries')) expect((await zk.getAcl(`/mails/entries/${name}`)).acl).toEqual(acl)
 })
 
 test('queue requeues and discards one job or all, and names a job that it cannot find', async () => {

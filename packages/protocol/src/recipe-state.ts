@@ -256,8 +256,12 @@ export class RecipeStateReader {
       await this.jobsIn(path, `${DEAD_LETTER_DIRECTORY}/${ENTRIES_DIRECTORY}`),
     ]
     const sample = entries === null ? this.source.anyChild?.(childPath(path, ENTRIES_DIRECTORY)) : null
+    // A parent of queues may have one that is named `failed`. The names of its jobs show that they have not failed.
+    const hasFailures = failed?.some((job) => layouts.nameBeforeFailure(job) !== null) === true
     const hasJobs =
-      [entries, claims, failed].some((jobs) => jobs !== null && jobs.length > 0) || layouts.parseEntryName(sample ?? '') !== null
+      hasFailures ||
+      [entries, claims].some((jobs) => jobs !== null && jobs.length > 0) ||
+      layouts.parseEntryName(sample ?? '') !== null
     const isSetUp =
       names.includes(ENTRIES_DIRECTORY) && [CLAIMS_DIRECTORY, layouts.RECEIPTS_DIRECTORY].some((name) => names.includes(name))
     if (!hasJobs && !isSetUp && !(await this.hasOnlySettings(path, names))) return null

@@ -34,15 +34,13 @@ export async function cancelOrRunNow(
   values: JobOptions,
   environment: Environment,
 ): Promise<number> {
-  const [reader, done, problems] = [new DelayQueue(client, path), [] as string[], [] as string[]]
-  let opening: Promise<DelayQueue> | undefined
+  const [queue, done, problems] = [new DelayQueue(client, path), [] as string[], [] as string[]]
   const change = async (handle: string): Promise<unknown> => {
-    const found = await reader.job(handle)
+    const found = await queue.job(handle)
     if (found?.state === 'delayed' || (found?.state === 'waiting' && action === 'cancel')) {
-      const queue = await (opening ??= (action === 'cancel' ? cancellingQueue : movingQueue)(client, path))
       if (await (action === 'cancel' ? queue.cancel(found.path) : queue.runNow(found.path))) return done.push(found.id)
     }
-    const state = (await reader.job(handle))?.state
+    const state = (await queue.job(handle))?.state
     if (state === undefined) return problems.push(goneText(path, handle))
     const failed = action === 'cancel' ? 'has failed: --discard deletes it' : 'has failed: --requeue runs it again'
     const why = {
@@ -70,11 +68,10 @@ export async function emptyQueue(client: ZooKeeper, path: string, values: JobOpt
   const names = entries.filter((name) => parseEntryName(name) !== null && !claims.has(name))
   const question = `Delete the ${names.length} waiting and delayed jobs of ${shownText(path)}? Running and failed jobs stay.`
   if (names.length > 0) await confirm(question, 'cancelled', values, environment)
-  const done: string[] = []
+  const [queue, done] = [new DelayQueue(client, path), [] as string[]]
   try {
-    const queue = names.length === 0 ? null : await cancellingQueue(client, path)
     await forEachJob(names, async (name) => {
-      if (await queue?.cancel(`${path}/${ENTRIES_DIRECTORY}/${name}`)) done.push(jobIdOf(name))
+      if (await queue.cancel(`${path}/${ENTRIES_DIRECTORY}/${name}`)) done.push(jobIdOf(name))
     })
   } finally {
     environment.out(resultText(path, 'cancelled', done, values))
@@ -147,19 +144,6 @@ function jobCountText(count: number): string {
 
 function goneText(path: string, job: string): string {
   return shownText(`${path} has no job ${job}: it is finished or cancelled, or belongs to another queue`)
-}
-
-/** A queue whose `cancel` adds no open node to a protected queue. With a known ACL it needs no quota but that for its claim. */
-async function cancellingQueue(client: ZooKeeper, path: string): Promise<DelayQueue> {
-  const access = await inheritedAcl(client, path, {})
-  if (access.acl === undefined) await protectClaimsDirectory(client, path)
-  return new DelayQueue(client, path, access)
-}
-
-/** A queue whose `runNow` gives a job its own ACL or fails. With the option `acl`, that would replace a masked one. */
-async function movingQueue(client: ZooKeeper, path: string): Promise<DelayQueue> {
-  await protectClaimsDirectory(client, path)
-  return new DelayQueue(client, path)
 }
 
 /** Throws if one of `ids` matches several jobs, as it does after a job was copied. */

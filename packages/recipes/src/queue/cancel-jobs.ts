@@ -22,7 +22,7 @@ import { type QueueBacklog } from './backlog.ts'
 import { readBacklog } from './backlog-cache.ts'
 import { deduplicationKeyPrefix, type EntryName, jobIdOf, parseEntryName, retryEntryName } from './entry-name.ts'
 import { EntryWriter } from './entry-writer.ts'
-import { withQuotaAdvice } from './quota-reserve.ts'
+import { withFreedQuota } from './quota-reserve.ts'
 
 /** Selects jobs to cancel: one by its id or by the path that `put` returned, or all with a deduplication key. */
 export type JobSelector = string | null | { readonly deduplicationKey: string }
@@ -159,24 +159,37 @@ async function replace(
   signal: AbortSignal,
 ): Promise<'deleted' | 'claimed' | 'missing'> {
   const { zk, path, acl } = queue
-  const claim = `${path}/${layouts.CLAIMS_DIRECTORY}/${name}`
-  const operations: TransactionOperation[] = [{ type: 'delete', path: `${entriesOf(queue)}/${name}` }]
+  const claims = `${path}/${layouts.CLAIMS_DIRECTORY}`
+  const within = (node: string, inner: readonly TransactionOperation[] = []): TransactionOperation[] => [
+    { type: 'create', path: node, acl },
+    ...inner,
+    { type: 'delete', path: node },
+  ]
   // Create and delete the claim node twice. If it were done once, idle consumers would mistake a cancel plus a put for a finished job:
   // see `EntryProbe`.
-  for (let count = 0; count < 2; count++) operations.push({ type: 'create', path: claim, acl }, { type: 'delete', path: claim })
-  if (successor !== null) operations.push(successor)
-  const commit = (): Promise<unknown> =>
-    changes.track(expectingErrors(() => zk.multi(operations, { retry: retries.none, signal })))
-  for (;;) {
+  const claiming = [...within(`${claims}/${name}`), ...within(`${claims}/${name}`)]
+  for (let hasDirectory = true; ; ) {
+    const operations: TransactionOperation[] = [
+      { type: 'delete', path: `${entriesOf(queue)}/${name}` },
+      // A missing directory exists only during the transaction, so it needs no quota of its own, and its ACL does not matter.
+      ...(hasDirectory ? claiming : within(claims, claiming)),
+      ...(successor === null ? [] : [successor]),
+    ]
+    const commit = (): Promise<unknown> =>
+      changes.track(expectingErrors(() => zk.multi(operations, { retry: retries.none, signal })))
     try {
-      await retryAcrossSessions(zk, signal, commit)
+      const action = successor === null ? 'cancel a job' : 'move an entry'
+      await withFreedQuota(zk, path, action, signal, () => retryAcrossSessions(zk, signal, commit))
       return 'deleted'
     } catch (error) {
-      if (isZooKeeperError(error, 'NODE_EXISTS')) return 'claimed'
-      if (!(error instanceof TransactionError && error.code === 'NO_NODE'))
-        throw withQuotaAdvice(error, path, successor === null ? 'cancel a job' : 'move an entry')
-      if (error.failedIndex === 0) return 'missing'
-      await ensureDirectory(zk, parentPathOf(claim), acl, signal)
+      if (!(error instanceof TransactionError)) throw error
+      const isAtDirectory: boolean = operations[error.failedIndex]?.path === claims
+      if (error.code === 'NO_NODE' && error.failedIndex === 0) return 'missing'
+      if (error.code === 'NODE_EXISTS' && !isAtDirectory) return 'claimed'
+      // A client that may not delete the directory leaves it behind.
+      if (error.code === 'NO_AUTH' && isAtDirectory) await ensureDirectory(zk, claims, acl, signal)
+      else if (error.code !== 'NO_NODE' && error.code !== 'NODE_EXISTS') throw error
+      hasDirectory = isAtDirectory
     }
   }
 }

@@ -31,8 +31,8 @@ import { unlessAborted } from '../session/cancellation.ts'
 import { backOffUntilConnected, isSessionExpiredError, isTransientError, retryAcrossSessions } from '../session/retry.ts'
 import { watchChildren } from '../session/shared-watch.ts'
 import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
-import { missingQueueError, type SettingWatch, settingAcl, storeSetting, watchSetting } from './queue-setting.ts'
-import { withQuotaAdvice } from './quota-reserve.ts'
+import { missingQueueError, type SettingWatch, settingAcl, watchSetting } from './queue-setting.ts'
+import { withFreedQuota, withQuotaAdvice } from './quota-reserve.ts'
 import { type ClaimRecord, claimsInWindow, encodeRateLog } from './rate-log.ts'
 
 /** The limits of a queue, for all its consumers together. Null means no limit. */
@@ -113,7 +113,7 @@ export class QueueLimiter {
   /** Sets the given limits, and keeps the others. */
   change(change: Partial<QueueLimits>, signal: AbortSignal): Promise<void> {
     return WriteOutcomeTracker.reported(this.#limits, (changes) =>
-      storeSetting(this.#zk, this.#queue, 'limits', signal, () => this.#store(change, changes, signal)),
+      withFreedQuota(this.#zk, this.#queue, 'store its limits', signal, () => this.#store(change, changes, signal)),
     )
   }
 

@@ -8,7 +8,8 @@ import { createPersistentAtMostOnce } from '../nodes/persistent.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
-import { missingQueueError, type SettingWatch, settingAcl, storeSetting, watchSetting } from './queue-setting.ts'
+import { missingQueueError, type SettingWatch, settingAcl, watchSetting } from './queue-setting.ts'
+import { withFreedQuota } from './quota-reserve.ts'
 
 export class QueuePause {
   readonly #zk: ZooKeeper
@@ -25,7 +26,7 @@ export class QueuePause {
 
   async begin(signal: AbortSignal): Promise<void> {
     await WriteOutcomeTracker.reported(this.#path, (changes) =>
-      storeSetting(this.#zk, this.#queue, 'pause', signal, () => this.#create(changes, signal)),
+      withFreedQuota(this.#zk, this.#queue, 'store its pause', signal, () => this.#create(changes, signal)),
     )
   }
 

@@ -8,12 +8,7 @@ import { checks } from '../argument-rules.ts'
 import { rootClientOf } from '../nodes/directory.ts'
 import { hasHiddenPasswords, nearestAcl } from '../nodes/existing-acl.ts'
 import { recheckIntervalMs, sleepWhileOpen } from '../session/background-loop.ts'
-import { unlessAborted } from '../session/cancellation.ts'
-import { backOffUntilConnected, retryAcrossSessions } from '../session/retry.ts'
-import { reclaimQuota, withQuotaAdvice } from './quota-reserve.ts'
-
-/** At a count quota, claims come and go in the last free nodes. So a setting is stored in this many tries, for about a second. */
-const REFUSALS_MAX = 7
+import { retryAcrossSessions } from '../session/retry.ts'
 
 /** What a client knows about one setting of one queue. */
 export interface SettingWatch<T> {
@@ -63,26 +58,6 @@ export function watchSetting<T>(
   const made: SettingWatch<T> = { value, ended: value.then(expire, forget) }
   watchesOfClient.set(rootClientOf(zk), watches.set(key, made))
   return made
-}
-
-/** Runs `store`, and frees quota for it if necessary. */
-export async function storeSetting(
-  zk: ZooKeeper,
-  queue: string,
-  what: string,
-  signal: AbortSignal,
-  store: () => Promise<unknown>,
-): Promise<void> {
-  for (let refusals = 1; ; refusals += 1) {
-    try {
-      return void (await store())
-    } catch (error) {
-      if (!isZooKeeperError(error, 'QUOTA_EXCEEDED') || refusals === REFUSALS_MAX)
-        throw withQuotaAdvice(error, queue, `store its ${what}`)
-      await backOffUntilConnected(zk, signal, refusals)
-      await unlessAborted(signal, reclaimQuota(zk, queue, 0))
-    }
-  }
 }
 
 /**

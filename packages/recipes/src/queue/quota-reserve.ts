@@ -10,7 +10,8 @@ import { type Acl, isZooKeeperError, makeUuid, Perm, retries, type ZooKeeper, Zo
 import { checks, layouts } from '../argument-rules.ts'
 import { childPath, createInDirectory, isContainer, listDirectory, parentPathOf, rootClientOf } from '../nodes/directory.ts'
 import { deleteGuaranteed } from '../nodes/protected-create.ts'
-import { isQuotaOrMemoryError, retryAcrossSessions } from '../session/retry.ts'
+import { unlessAborted } from '../session/cancellation.ts'
+import { backOffUntilConnected, isQuotaOrMemoryError, retryAcrossSessions } from '../session/retry.ts'
 
 /** The number of nodes that producers leave free: one each for the claims directory, a claim, and the copy of a moved entry. */
 const RESERVE = 3
@@ -20,6 +21,11 @@ const AMPLE_CAPACITY = RESERVE + 5
 const PROBE_NODES = 32
 /** The most sibling queues in which a consumer looks for claims. */
 const SIBLINGS_MAX = 256
+
+/** At a count quota, claims come and go in the last free nodes. So `withFreedQuota` makes this many tries, for about a second. */
+const REFUSALS_MAX = 7
+/** After this many refusals, it no longer expects running jobs to free the quota. */
+const IMPATIENT_FROM = 3
 
 const enforcesQuotas = new WeakMap<ZooKeeper, boolean>()
 
@@ -153,6 +159,25 @@ export async function reclaimQuota(zk: ZooKeeper, queue: string, ownClaims: numb
     ...family.flatMap((path) => [`${path}/${layouts.WAITING_DIRECTORY}`, `${path}/${layouts.CLAIMS_DIRECTORY}`]),
   ])
   return true
+}
+
+/** Runs an operator's `write`, and frees quota for it if necessary. `action` describes it in an error. */
+export async function withFreedQuota<T>(
+  zk: ZooKeeper,
+  queue: string,
+  action: string,
+  signal: AbortSignal,
+  write: () => Promise<T>,
+): Promise<T> {
+  for (let refusals = 1; ; refusals += 1) {
+    try {
+      return await write()
+    } catch (error) {
+      if (!isZooKeeperError(error, 'QUOTA_EXCEEDED') || refusals === REFUSALS_MAX) throw withQuotaAdvice(error, queue, action)
+      await backOffUntilConnected(zk, signal, refusals)
+      await unlessAborted(signal, reclaimQuota(zk, queue, refusals < IMPATIENT_FROM ? 0 : Number.POSITIVE_INFINITY))
+    }
+  }
 }
 
 /** Deletes those of the nodes that are empty containers, if it can, and returns their number. */
