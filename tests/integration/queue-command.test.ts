@@ -273,7 +273,7 @@ test.each([
   await zk.create('/mails', '', { acl: [{ perms, scheme: 'auth', id: '' }] })
   await zk.create('/zookeeper/quota/mails/zookeeper_limits', 'count=-1,bytes=-1=;countHardLimit=60', { withParents: true })
   await zk.create('/zookeeper/quota/mails/zookeeper_stats', 'count=1,bytes=0')
-  const [queue, paths, login] = [new FifoQueue(zk, '/mails'), [] as unknown[], { TSKEEPER_AUTH: `digest ${LOGIN}` }]
+  const [queue, paths, login] = [new FifoQueue(zk, '/mails'), [] as (string | null)[], { TSKEEPER_AUTH: `digest ${LOGIN}` }]
   await queue.put('first')
   await using _ = isBusy ? await queue.take() : null
   const fill = async (): Promise<unknown> => paths.push(await queue.put('job')) && fill()

@@ -50,7 +50,7 @@ export class GiveBackError extends Error {
   constructor(message: string | undefined, options?: GiveBackOptions)
   constructor(first?: string | GiveBackOptions, second?: GiveBackOptions) {
     // A program may pass an error as the message, as it may to `Error`.
-    const hasMessage = second !== undefined || typeof first === 'string' || first instanceof Error
+    const hasMessage = first === undefined || first === null || typeof first === 'string' || first instanceof Error
     const [options] = checks.checkArguments('GiveBackError', { options: OPTIONS }, [hasMessage ? second : first])
     super(hasMessage && first !== undefined && first !== null ? String(first) : 'the handler gave its job back', options)
     this.delayMs = options?.delayMs === undefined ? null : Math.max(DELAY_MS_MIN, options.delayMs)

@@ -499,9 +499,10 @@ test.each([false, true])(
     let successor: Promise<TakenEntry> | undefined
     // The rival claims the entry while the refusal of the shared transaction is on its way.
     vi.spyOn(zk, 'multi').mockImplementationOnce((...args) =>
-      multi(...args).finally(async () => {
+      multi(...args).catch(async (refusal: unknown) => {
         await (successor = rival.take())
         if (closes) await zk.close()
+        throw refusal
       }),
     )
     const deleting = zk.delete(entries[1]?.path.replace('/entries/', '/taken/') ?? '')
