@@ -51,6 +51,11 @@ const signInPage = (page: Page): Promise<void> => page.getByLabel('Password or t
 /** Signs in at server 1, and shows a protected node. */
 async function openAsApp(): Promise<Stage> {
   const stage = await open(`${urlOf(1)}#token=${PASSWORD}`)
+  await showGoldAsApp(stage)
+  return stage
+}
+
+async function showGoldAsApp(stage: Stage): Promise<void> {
   const { page } = stage
   await click(page, 'Reading as anyone')
   await page.getByLabel('User').fill('app')
@@ -60,7 +65,18 @@ async function openAsApp(): Promise<Stage> {
   await click(page, 'Close')
   await stage.open('#/tree/vault/gold')
   await page.getByLabel('Data').getByText('nine bars').waitFor()
+}
+
+async function openWithDraft(): Promise<Stage> {
+  const stage = await openAsApp()
+  await click(stage.page, 'Edit')
+  await stage.page.getByLabel('New data').fill('my draft')
   return stage
+}
+
+async function expectNoDraft(page: Page): Promise<void> {
+  await page.getByText('does not let you read it').waitFor()
+  expect(await page.locator('.data-editor').count()).toBe(0)
 }
 
 async function edit(page: Page, text: string): Promise<void> {
@@ -129,6 +145,53 @@ test('a token that is pasted into the open tab signs in, and a wrong one signs n
   await page.goto(`${urlOf(1)}#token=outdated`)
   await page.getByText('Could not sign in with the token in the address.').waitFor()
   expect([await page.getByRole('button', { name: 'Sign out' }).count(), new URL(page.url()).hash]).toEqual([1, '#/'])
+  await page.getByRole('link', { name: 'Log' }).click()
+  await page.getByText('Could not sign in').waitFor({ state: 'detached' })
+})
+
+test.each([PASSWORD, 'outdated'])('pasting the token %s keeps the user and the draft', async (token) => {
+  const stage = await openWithDraft()
+  const { page } = stage
+  await Promise.all([page.waitForResponse(/api\/sign-in/), page.goto(`${urlOf(1)}#token=${token}`)])
+  await page.getByRole('heading', { name: 'voters are up' }).waitFor()
+  await stage.open('#/tree/vault/gold')
+  expect(await page.getByLabel('New data').inputValue()).toBe('my draft')
+})
+
+test('the links to another member and back keep the user', async () => {
+  const stage = await openAsApp()
+  const { page } = stage
+  await stage.open('#/')
+  for (const name of ['Server 2', 'Server 1']) {
+    await page.getByRole('link', { name }).click()
+    await page.getByRole('banner').getByText(name).waitFor()
+  }
+  await page.getByRole('button', { name: 'Reading as app' }).waitFor()
+})
+
+test('removing the users discards the draft', async () => {
+  const { page } = await openWithDraft()
+  for (const name of ['Reading as app', 'Remove all users', 'Close']) await click(page, name)
+  await expectNoDraft(page)
+})
+
+test.each([[['sign-out', 'sign-in']], [['forget-identities']]])('a tab that has missed %j discards its draft', async (calls) => {
+  const { page } = await openWithDraft()
+  // The requests share the page's cookies, as those of another tab do.
+  await page.route('**/api/**', (route) => route.abort())
+  for (const call of calls)
+    expect((await page.request.post(`${urlOf(1)}api/${call}`, { data: { password: PASSWORD } })).status()).toBe(200)
+  await page.unrouteAll()
+  await page.evaluate(() => dispatchEvent(new Event('focus')))
+  await page.getByText('You are no longer reading as app').waitFor()
+  await expectNoDraft(page)
+})
+
+test('a sign-out that gets no reply ends with an error', async () => {
+  const { page } = await openAsApp()
+  await page.route('**/api/sign-out', () => {})
+  await click(page, 'Sign out')
+  await page.getByText('Could not sign out, so you may still be signed in. The server is not responding.').waitFor()
 })
 
 test('Change access saves a user who is typed in but not added, and asks for a missing password', async () => {
@@ -167,6 +230,7 @@ test('a sign-out without a network is an error, and the user stays signed in', a
   await click(page, 'Sign out')
   await page.getByText('Signing out…').waitFor({ state: 'hidden' })
   await signInPage(page)
+  expect(await page.title()).toBe('tskeeper')
   await page.reload()
   await signInPage(page)
 })
@@ -187,7 +251,7 @@ test('after a sign-out at another member, Back leads to the sign-in page', async
 })
 
 test('a restart asks for the user again, and a sign-out names the member that is down, which stays signed out', async () => {
-  const stage = await openAsApp()
+  const stage = await openWithDraft()
   const { page } = stage
   await ensemble.stop(1)
   await ensemble.launch(1)
@@ -195,6 +259,8 @@ test('a restart asks for the user again, and a sign-out names the member that is
   await page.getByText('You are no longer reading as app').waitFor()
   await page.getByRole('button', { name: 'Reading as anyone' }).waitFor()
   await stage.checkWidths('user-forgotten')
+  expect(await page.getByLabel('Unsaved draft').inputValue()).toBe('my draft')
+  await click(page, 'Discard')
 
   // The password is typed again, so only the browser's cookies connect the two sign-ins.
   await page.goto(`${urlOf(2)}#token=${PASSWORD}`)

@@ -13,7 +13,7 @@ const MISTAKES = { enforceQuota: 'yes', forceSync: 'false', snapCount: 1, snapCu
 let stage: Stage
 
 aroundAll(async (runTests) => {
-  await using ensemble = await planEnsemble({ ...MISTAKES, tickTime: 2000 })
+  await using ensemble = await planEnsemble({ ...MISTAKES, tickTime: 2000, maxCnxns: '700\nmaxCnxns=900' })
   await Promise.all(ensemble.ids.map((id) => ensemble.launch(id)))
   await ensemble.whenServing()
   await using client = await connectOps(ensemble.portsOf(1).client)
@@ -56,6 +56,7 @@ test('the configuration has the values in effect, with units, and lists the igno
   }
   for (const [key, value] of Object.entries(expected)) expect([key, await valueOf(key)]).toEqual([key, value])
   await page.getByRole('region', { name: 'Ignored' }).getByText('snapCuont').waitFor()
+  await page.getByRole('region', { name: 'Ignored' }).getByText('maxCnxns=700').waitFor()
   expect(await page.content()).not.toContain('hush')
   await stage.checkWidths('configuration-mistakes')
 })
@@ -118,15 +119,18 @@ test('a node above locks lists them', async () => {
   await new Semaphore(client, '/app/printers', { permitsMax: 3 }).acquire({ permits: 2 })
   await using latch = new LeaderLatch(client, '/app/leader')
   await latch.whenLeading()
+  await using nameless = await connect(`127.0.0.1:${stage.ensemble.portsOf(2).client}`)
+  await new Lock(nameless, '/app/locks/stock').acquire()
   await stage.open('#/tree/app')
   const locks = page.getByRole('region', { name: 'Locks' })
   for (const name of [
     '/app/leader Election billing 0',
     '/app/locks/orders Lock billing 1',
     '/app/printers Semaphore billing and 1 more 0',
+    /^\/app\/locks\/stock Lock 0x[\da-f]+ 127\.0\.0\.1:\d+ server 2 0$/,
   ])
     await locks.getByRole('row', { name }).waitFor()
-  expect(await locks.locator('tbody tr').count()).toBe(3)
+  expect(await locks.locator('tbody tr').count()).toBe(4)
   await stage.checkWidths('locks-below')
 })
 
@@ -190,6 +194,19 @@ test('a paused server is "not responding", and the timeline has one pause', asyn
   ).toHaveLength(1)
 })
 
+test('a killed follower that no member noticed has a range of time', async () => {
+  const { page, ensemble } = stage
+  const follower = (await ensemble.whenServing()) === 2 ? 3 : 2
+  await ensemble.kill(follower)
+  await ensemble.launch(follower)
+  await ensemble.whenServing()
+  await stage.open('#/timeline')
+  const event = page.getByRole('listitem').filter({ hasText: `Server ${follower} was killed` })
+  const [, restart] = /The time is unknown.* started again at (.+)\.$/.exec(await event.locator('.detail').innerText()) ?? []
+  expect(await event.locator('time').textContent()).toContain(` to ${restart}`)
+  await stage.checkWidths('killed-follower')
+})
+
 test('a killed leader comes before the election, which does not reset the uptime', async () => {
   const { ensemble } = stage
   const page = await stage.page.context().newPage()
@@ -209,7 +226,7 @@ test('a killed leader comes before the election, which does not reset the uptime
   await ensemble.launch(leader)
   await ensemble.whenServing()
   await page.getByRole('link', { name: 'Timeline' }).click()
-  await page.getByText(`Server ${leader} was killed`).waitFor()
+  await page.getByText(`Server ${leader} was killed`).first().waitFor()
   const events = await page.locator('.events b').allTextContents()
   const [started, elected, killed] = ['started', 'became the leader', 'was killed'].map((text) =>
     events.findIndex((event) => event.includes(text)),

@@ -195,6 +195,13 @@ test('a reload shows a write that has finished while time runs', async () => {
   expect(await card(3).locator('.tree').textContent()).toBe('/a"hello"')
 })
 
+test('the link of the open view keeps the run', async () => {
+  await playground.open('#view=free&at=3000&do=[[2000,"type","A","create /a hello"]]')
+  await page.getByRole('link', { name: 'Free play' }).click()
+  await reload()
+  expect(await card(3).locator('.tree').textContent()).toBe('/a"hello"')
+})
+
 test('a reload keeps the open message and the heartbeats', async () => {
   await playground.open('#view=write&at=2050&do=[[2000,"step"]]')
   await page.getByLabel('Heartbeats').click()

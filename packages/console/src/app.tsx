@@ -15,14 +15,22 @@ import { TopPage } from './top/top-page.tsx'
 import { TreePage } from './tree/tree-page.tsx'
 import { AccessNotice } from './auth/access-notice.tsx'
 import { SignInPage } from './auth/sign-in-page.tsx'
-import { useAccess } from './auth/use-access.ts'
+import { type Access, useAccess } from './auth/use-access.ts'
 
-export function App(): JSX.Element | null {
-  const { visit, notice, setVisit, refresh, signOut } = useAccess()
+export function App(): JSX.Element {
+  const access = useAccess()
+  return (
+    <DraftsProvider visit={access.visit}>
+      <Screen {...access} />
+    </DraftsProvider>
+  )
+}
+
+function Screen({ visit, notice, setVisit, refresh, signOut }: Access): JSX.Element | null {
   if (visit === 'asking') return null
   const shown = notice === null ? null : <AccessNotice notice={notice} />
   if (visit === 'out') return <SignInPage notice={shown} onSignedIn={setVisit} />
-  return <Console visit={visit} notice={shown} onVisitChanged={setVisit} onConnected={refresh} onSignOut={signOut} />
+  return <Console key={visit.signInId} visit={visit} notice={shown} onVisitChanged={setVisit} onConnected={refresh} onSignOut={signOut} />
 }
 
 interface ConsoleProps {
@@ -41,15 +49,17 @@ function Console({ visit, notice, onVisitChanged, onConnected, onSignOut }: Cons
   }, [live.isConnected])
   useEffect(() => {
     document.title = titleOf(route, visit)
+    // The sign-in page must not name the last node.
+    return () => {
+      document.title = 'tskeeper'
+    }
   }, [route, visit])
   return (
     <>
       <Header route={route} visit={visit} live={live} onVisitChanged={onVisitChanged} onSignOut={onSignOut} />
       <main id="content" tabIndex={-1}>
         {notice}
-        <DraftsProvider>
-          <Page route={route} live={live} visit={visit} />
-        </DraftsProvider>
+        <Page route={route} live={live} visit={visit} />
       </main>
     </>
   )

@@ -33,8 +33,13 @@ export function apiGet<Reply>(
   return send(`api/${name}?${new URLSearchParams(entries)}`, { signal })
 }
 
-export function apiPost<Reply>(name: string, body: object = {}): Promise<Reply> {
-  return send(`api/${name}`, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) })
+export function apiPost<Reply>(name: string, body: object = {}, signal: AbortSignal | null = null): Promise<Reply> {
+  return send(`api/${name}`, {
+    method: 'POST',
+    headers: { 'Content-Type': 'application/json' },
+    body: JSON.stringify(body),
+    signal,
+  })
 }
 
 async function send<Reply>(url: string, options: RequestInit): Promise<Reply> {

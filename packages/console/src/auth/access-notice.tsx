@@ -19,6 +19,7 @@ export function AccessNotice({ notice }: { readonly notice: Notice }): JSX.Eleme
 function paragraphsOf(notice: Notice): string[] {
   switch (notice.kind) {
     case 'problem':
+    case 'token refused':
       return [notice.text]
     case 'signing out':
       return ['Signing out…']
@@ -29,7 +30,7 @@ function paragraphsOf(notice: Notice): string[] {
       ]
     case 'users forgotten':
       return [
-        `You are no longer reading as ${notice.users.join(', ')}: the server has restarted, or another tab has removed the user. Add the user again under “Reading as”.`,
+        `You are no longer reading as ${notice.users.join(', ')}: the server has restarted, or another tab has signed out or removed the user. Add the user again under “Reading as”.`,
       ]
   }
 }

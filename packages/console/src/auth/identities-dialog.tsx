@@ -48,7 +48,7 @@ export function IdentitiesDialog({ visit, onChanged }: ReadersDialogProps): JSX.
           </button>
         </CredentialsForm>
         {problem !== null && <p class="problem-box">{problem}</p>}
-        <p class="hint">Enter a digest user, or a SASL user from the server's JAAS file. A wrong digest password is accepted, but grants no access. Passwords are forgotten when you sign out.</p>
+        <p class="hint">Enter a digest user, or a SASL user from the server's JAAS file. A wrong digest password is accepted, but grants no access. Signing out, or removing the users, discards their passwords and your unsaved edits.</p>
         <footer>
           {visit.identities.length > 0 && (
             <button type="button" onClick={() => send('forget-identities', {}, onChanged)}>

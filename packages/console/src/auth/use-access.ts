@@ -6,7 +6,7 @@ import { apiGet, apiPost, RequestError, setSignedOutHandler } from '../api/reque
 import { signIn } from './sign-in-page.tsx'
 
 export type Notice =
-  | { readonly kind: 'problem'; readonly text: string }
+  | { readonly kind: 'problem' | 'token refused'; readonly text: string }
   | { readonly kind: 'signing out' }
   | { readonly kind: 'partly signed out'; readonly absent: readonly AbsentMember[] }
   | { readonly kind: 'users forgotten'; readonly users: readonly string[] }
@@ -25,6 +25,8 @@ export interface Access extends AccessState {
 }
 
 const TOKEN = /^#token=(.+)$/
+/** Longer than the server waits for the other members. */
+const SIGN_OUT_MS_MAX = 15_000
 
 export function useAccess(): Access {
   const [state, setState] = useState<AccessState>({ visit: 'asking', notice: null })
@@ -32,10 +34,15 @@ export function useAccess(): Access {
   latest.current = state
   const start = (): void => {
     setState({ visit: 'asking', notice: null })
-    void enter().then(setState)
+    void enter('out').then(setState)
+  }
+  const followAddress = (): void => {
+    if (TOKEN.test(location.hash)) void enter(latest.current.visit).then(setState)
+    else setState((before) => (before.notice?.kind === 'token refused' ? { ...before, notice: null } : before))
   }
   const refresh = (): void => {
     const asked = latest.current.visit
+    if (typeof asked === 'string') return
     apiGet<VisitReply>('visit').then(
       // The reply is outdated if the user has changed the identities meanwhile.
       (visit) => setState((before) => (before.visit === asked ? refreshed(before, visit) : before)),
@@ -45,7 +52,7 @@ export function useAccess(): Access {
   }
   const signOut = (): void => {
     setState(({ visit }) => ({ visit, notice: { kind: 'signing out' } }))
-    apiPost<SignOutReply>('sign-out').then(
+    apiPost<SignOutReply>('sign-out', {}, AbortSignal.timeout(SIGN_OUT_MS_MAX)).then(
       ({ absent }) => setState({ visit: 'out', notice: absent.length === 0 ? null : { kind: 'partly signed out', absent } }),
       (error: unknown) => {
         const notice = problemOf(error, 'Could not sign out, so you may still be signed in. ')
@@ -63,7 +70,7 @@ export function useAccess(): Access {
     )
     const listening = new AbortController()
     const { signal } = listening
-    addEventListener('hashchange', () => TOKEN.test(location.hash) && start(), { signal })
+    addEventListener('hashchange', followAddress, { signal })
     // The Back button can restore the page with its data after a sign-out at another member.
     addEventListener('pageshow', ({ persisted }) => persisted && start(), { signal })
     addEventListener('focus', refresh, { signal })
@@ -74,33 +81,37 @@ export function useAccess(): Access {
   return { ...state, setVisit: (visit) => setState({ visit, notice: null }), refresh, signOut }
 }
 
-/** The URL in the server's log has the token in its fragment. Signs in with the token, and removes it from the address bar. */
-async function enter(): Promise<AccessState> {
+/**
+ * The URL in the server's log has the token in its fragment. Signs in with the token, and removes it from the address bar. The
+ * visit `before` continues if the server does not respond.
+ */
+async function enter(before: AccessState['visit']): Promise<AccessState> {
   const token = TOKEN.exec(location.hash)?.[1]
   let notice: Notice | null = null
   if (token !== undefined) {
     history.replaceState(null, '', '#/')
     try {
-      return { visit: await signIn(decodeURIComponent(token)), notice }
+      return refreshed({ visit: before, notice }, await signIn(decodeURIComponent(token)))
     } catch (error) {
-      notice = problemOf(error, 'Could not sign in with the token in the address. ')
+      notice = problemOf(error, 'Could not sign in with the token in the address. ', 'token refused')
     }
   }
   try {
     return { visit: await apiGet<VisitReply>('visit'), notice }
   } catch (error) {
-    return { visit: 'out', notice: notice ?? problemOf(error, '') }
+    const isTransient = error instanceof RequestError && error.isTransient
+    return { visit: isTransient && before !== 'asking' ? before : 'out', notice: notice ?? problemOf(error, '') }
   }
 }
 
 /** Being signed out is no problem to report. */
-function problemOf(error: unknown, introduction: string): Notice | null {
+function problemOf(error: unknown, introduction: string, kind: 'problem' | 'token refused' = 'problem'): Notice | null {
   if (error instanceof RequestError && error.code === 'signed out') return null
-  return { kind: 'problem', text: introduction + (error instanceof Error ? error.message : String(error)) }
+  return { kind, text: introduction + (error instanceof Error ? error.message : String(error)) }
 }
 
 function refreshed(before: AccessState, visit: VisitReply): AccessState {
-  if (typeof before.visit === 'string') return before
+  if (typeof before.visit === 'string') return { visit, notice: before.notice }
   const lost = before.visit.identities.filter(({ user }) => user !== '' && !visit.identities.some((each) => each.user === user))
   const users = [...new Set(lost.map(({ user }) => user))]
   return { visit, notice: users.length === 0 ? before.notice : { kind: 'users forgotten', users } }

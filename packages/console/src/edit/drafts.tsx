@@ -1,8 +1,10 @@
 // Unsaved edits of node data. They outlive their editor, so that the user can look at other pages meanwhile. They stay in memory
-// and end with the sign-in, because they may contain protected data.
+// and end with the sign-in or the removal of its users, because they may contain protected data.
 
+import type { VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import { type ComponentChildren, createContext, type JSX } from 'preact'
-import { useContext, useEffect, useState } from 'preact/hooks'
+import { useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import type { Access } from '../auth/use-access.ts'
 import { toEditorText } from './editor-text.ts'
 
 /** A node's data with the fields that tell whether it has changed. */
@@ -22,8 +24,14 @@ type Drafts = ReadonlyMap<string, Draft>
 
 const DraftsContext = createContext<readonly [Drafts, (change: (before: Drafts) => Drafts) => void]>([new Map(), () => {}])
 
-export function DraftsProvider({ children }: { readonly children: ComponentChildren }): JSX.Element {
+export function DraftsProvider({ visit, children }: { readonly visit: Access['visit']; readonly children: ComponentChildren }): JSX.Element {
   const state = useState<Drafts>(new Map())
+  const owner = useRef<VisitReply | 'out'>('out')
+  useLayoutEffect(() => {
+    if (visit === 'asking' || continues(owner.current, visit)) return
+    owner.current = visit
+    state[1](new Map())
+  }, [visit])
   const isAnyChanged = [...state[0].values()].some(({ base, typed }) => typed !== toEditorText(base.text))
   useEffect(() => {
     if (!isAnyChanged) return
@@ -32,6 +40,11 @@ export function DraftsProvider({ children }: { readonly children: ComponentChild
     return () => removeEventListener('beforeunload', askFirst)
   }, [isAnyChanged])
   return <DraftsContext.Provider value={state}>{children}</DraftsContext.Provider>
+}
+
+/** A restart also forgets the users, but keeps the drafts: the operator adds the user again, and saves. */
+function continues(before: VisitReply | 'out', now: VisitReply | 'out'): boolean {
+  return before !== 'out' && now !== 'out' && now.signInId === before.signInId && now.usersRemovedMs <= before.usersRemovedMs
 }
 
 /** The draft of a node, and its setter. Null means that the node is not being edited. */

@@ -27,7 +27,7 @@ export function describeEvent(event: EnsembleEvent): EventDescription {
       return words(
         'bad',
         `${who} was killed, or its machine failed`,
-        `The time is an estimate: its last journal entry is from ${timeText(event.fromMs)}, and it started again at ${timeText(event.toMs ?? event.fromMs)}.`,
+        `The time is ${event.isUndated === true ? 'unknown' : 'an estimate'}: its last journal entry is from ${timeText(event.fromMs)}, and it started again at ${timeText(event.toMs ?? event.fromMs)}.`,
       )
     case 'paused':
       return words('warning', `${who} did not run ${span}`, 'Its process was paused, or got no processor time.')

@@ -67,7 +67,14 @@ function EventItem({ event }: { readonly event: EnsembleEvent }): JSX.Element {
   const { timeMs, sessions } = event
   return (
     <li class={tone}>
-      <time>{timeText(timeMs)}</time>
+      <time>
+        {timeText(timeMs)}
+        {event.type === 'killed' && event.isUndated === true && (
+          <>
+            <br /> to {timeText(event.toMs ?? timeMs)}
+          </>
+        )}
+      </time>
       <div>
         <b>{headline}</b>
         {detail !== null && (

@@ -92,6 +92,11 @@ function RecipesBelow({ path }: { readonly path: string }): JSX.Element | null {
 }
 
 function LockTable({ locks }: { readonly locks: readonly LineState[] }): JSX.Element {
+  const addresses = useAddresses(locks.flatMap(({ holders }) => holders.filter(({ name }) => name === '')))
+  const holderOf = ({ holders: [first], holderCount }: LineState): JSX.Element | string => {
+    if (first === undefined) return holderCount === 0 ? 'none' : 'unknown'
+    return first.isReadable && first.name === '' ? <Session contender={first} addresses={addresses} /> : <Name contender={first} />
+  }
   return (
     <section class="panel recipe" aria-label="Locks">
       <h2>Locks</h2>
@@ -106,7 +111,7 @@ function LockTable({ locks }: { readonly locks: readonly LineState[] }): JSX.Ele
               <td data-label="Kind">{titleOf(lock)}</td>
               <td data-label="Holder">
                 <span>
-                  {lock.holders[0] === undefined ? '–' : <Name contender={lock.holders[0]} />}
+                  {holderOf(lock)}
                   {(lock.holderCount ?? 0) > 1 && ` and ${countText((lock.holderCount ?? 0) - 1)} more`}
                 </span>
               </td>

@@ -13,6 +13,8 @@ const FILE_HINT = 'A link cannot hold a scenario’s file, so share the file.'
 /** The link to the manual. It exists only if the page is part of the manual's site. */
 const MANUAL_URL = document.querySelector<HTMLLinkElement>('link[rel=help]')?.href
 const VIEWS = [...LESSONS.map(({ id, name }, index) => [id, `${index + 1}. ${name}`]), ['free', 'Free play']] as const
+/** Following the link of the open view would discard its run. */
+const CURRENT_VIEW = { 'aria-current': 'page', onClick: (event: Event) => event.preventDefault() } as const
 
 export function App({ player }: { readonly player: PlaybackController }): JSX.Element {
   const { run, link, sandbox } = player
@@ -32,7 +34,7 @@ export function App({ player }: { readonly player: PlaybackController }): JSX.El
         <p class="faint">{INTRODUCTION}</p>
         {MANUAL_URL !== undefined && <a href={MANUAL_URL}>Manual</a>}
         <nav aria-label="Lessons">
-          {VIEWS.map(([id, name]) => <a key={id} href={`#view=${id}`} aria-current={id === link.view ? 'page' : undefined}>{name}</a>)}
+          {VIEWS.map(([id, name]) => <a key={id} href={`#view=${id}`} {...(id === link.view && CURRENT_VIEW)}>{name}</a>)}
         </nav>
       </header>
       <main aria-busy={player.pendingCount > 0}>

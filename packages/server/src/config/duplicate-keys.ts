@@ -5,6 +5,7 @@ import { ConfigError, type Membership, participants } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { Property } from './properties-file.ts'
 import { shownLine } from './secret-redaction.ts'
+import type { SettingsReport } from './settings.ts'
 
 export interface DuplicateKey {
   /** The key, with leading zeros removed from a server id: `server.01` equals `server.1`. */
@@ -34,6 +35,12 @@ export function findDuplicateKeys(lines: readonly Property[]): DuplicateKey[] {
 export function warnOfDuplicateKeys(repeated: readonly DuplicateKey[], fileName: string, logger: Logger): void {
   for (const { name, counting, dropped } of repeated)
     logger.warn(`${fileName} has several lines ${name}. The last one counts: ${counting}. Ignored: ${dropped.join(', ')}`)
+}
+
+export function droppedLines(repeated: readonly DuplicateKey[], fileName: string): SettingsReport['ignored'] {
+  return repeated.flatMap(({ counting, dropped }) =>
+    dropped.map((line) => ({ origin: `${line} in ${fileName}`, reason: `The later line ${counting} wins.` })),
+  )
 }
 
 /** Throws `ConfigError` if a later `acl.inherit` line would leave the subtrees of an earlier one open. */

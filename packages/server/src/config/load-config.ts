@@ -25,6 +25,7 @@ import {
 } from './client-addresses.ts'
 import {
   type DuplicateKey,
+  droppedLines,
   findDuplicateKeys,
   rejectAccidentalSingleVoter,
   rejectDroppedInheritance,
@@ -261,7 +262,9 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
     pauseWarnThresholdMs: settings.long('jvm.pause.warn-threshold.ms'),
   }
   settings.checkUnread()
-  const config: ServerConfig = { ...read, report: settings.report(isDistributed) }
+  const { values, ignored } = settings.report(isDistributed)
+  const dropped = [...droppedLines(origin.repeated, origin.name), ...droppedLines(listed.repeated, dynamicConfigFile ?? '')]
+  const config: ServerConfig = { ...read, report: { values, ignored: [...ignored, ...dropped] } }
   rejectIgnoredSecuritySettings(settings, config)
   rejectDroppedInheritance(origin.repeated)
   checkIneffectiveSecuritySettings(settings, config, logger)

@@ -40,6 +40,13 @@ test('other repeated settings cause a warning with secrets hidden', () => {
     '/srv/conf/zoo.cfg has several lines dataDir. The last one counts: dataDir=/b. Ignored: dataDir=/a',
     expect.stringMatching(/ssl\.keyStore\.password=\(hidden\)\. Ignored: ssl\.keyStore\.password=\(hidden\)$/),
   ])
+  expect(config.report.ignored.filter(({ reason }) => reason.startsWith('The later line'))).toEqual([
+    { origin: 'dataDir=/a in /srv/conf/zoo.cfg', reason: 'The later line dataDir=/b wins.' },
+    {
+      origin: 'ssl.keyStore.password=(hidden) in /srv/conf/zoo.cfg',
+      reason: 'The later line ssl.keyStore.password=(hidden) wins.',
+    },
+  ])
 })
 
 test.each([

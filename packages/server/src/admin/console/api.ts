@@ -26,6 +26,10 @@ export interface VisitReply {
   readonly hostName: string
   /** Null for a standalone server. */
   readonly serverId: number | null
+  /** Differs after a sign-out, which a hidden tab may have missed. It grants no access. */
+  readonly signInId: string
+  /** When the operator last removed the users; 0 if not since the server started. */
+  readonly usersRemovedMs: number
   /** The identities used to read the tree, in addition to `world:anyone`. */
   readonly identities: readonly IdentityView[]
   /** `skipACL=yes`: everybody may read everything. */

@@ -24,6 +24,8 @@ export interface ConsoleSession {
   identities: readonly Identity[]
   /** The `user:password` pairs of these identities. Other members verify them again. */
   credentials: readonly string[]
+  /** When the operator last removed the identities, in wall-clock time; 0 if never. */
+  usersRemovedMs: number
   lastSeenMs: number
   /** The API calls in progress. `isPersonal` is set if a call's response depends on the session's `identities`. */
   readonly calls: Set<{ readonly isPersonal: boolean; readonly stop: () => void }>
@@ -43,7 +45,15 @@ export class ConsoleSessions {
   /** Adds a session for an operator who is already authenticated. A session from before a restart keeps its `id`. */
   add(signInId: string = generateUrlSafeSecret(this.random), id: string = generateUrlSafeSecret(this.random)): ConsoleSession {
     const lastSeenMs = this.clock.monotonicMs()
-    const session: ConsoleSession = { id, signInId, identities: [], credentials: [], lastSeenMs, calls: new Set() }
+    const session: ConsoleSession = {
+      id,
+      signInId,
+      identities: [],
+      credentials: [],
+      usersRemovedMs: 0,
+      lastSeenMs,
+      calls: new Set(),
+    }
     this.sessions.set(id, session)
     const [oldest = session] = this.sessions.values()
     if (this.sessions.size > SESSIONS_MAX) this.end(oldest)

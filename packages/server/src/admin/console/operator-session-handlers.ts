@@ -31,6 +31,7 @@ export function operatorSessionHandlers(deps: OperatorSessionDeps): ApiHandlers 
     'POST forget-identities': jsonHandler(({ consoleSession }) => {
       consoleSession.identities = []
       consoleSession.credentials = []
+      consoleSession.usersRemovedMs = deps.runtime.clock.nowMs()
       for (const call of consoleSession.calls) if (call.isPersonal) call.stop()
       return describeOperatorSession(deps, consoleSession)
     }),
@@ -43,6 +44,8 @@ export function describeOperatorSession(deps: OperatorSessionDeps, consoleSessio
     version: SERVER_VERSION,
     hostName: deps.hostName,
     serverId: view.ensemble?.serverId ?? null,
+    signInId: consoleSession.signInId,
+    usersRemovedMs: consoleSession.usersRemovedMs,
     identities: whoAmI(consoleSession.identities, authentication.schemes).map(({ authScheme, user }) => ({
       scheme: authScheme ?? '',
       user: user ?? '',

@@ -86,6 +86,14 @@ export class SignIn {
     return undefined
   }
 
+  /** A browser that is already signed in keeps its session, and so the users that it has added. */
+  private async sessionFor(request: HttpRequest, pass: SignedToken | null): Promise<ConsoleSession> {
+    const { consoleSessions } = this.deps
+    const known = consoleSessions.find(sessionIdIn(cookiesOf(request).get(cookieName(request)) ?? ''))
+    if (known !== null && (pass === null || pass.signInId === known.signInId)) return known
+    return consoleSessions.add(pass?.signInId ?? (await this.existingSignInId(request)))
+  }
+
   async signIn(request: HttpRequest, password: string): Promise<{ consoleSession: ConsoleSession; cookie: string }> {
     const { remoteAddress } = request
     const pass = await this.readPass(request, password)
@@ -98,7 +106,7 @@ export class SignIn {
       throw new Refused('wrong password', 'This is not the password.')
     }
     this.passwordThrottle.forget(remoteAddress)
-    const consoleSession = this.deps.consoleSessions.add(pass?.signInId ?? (await this.existingSignInId(request)))
+    const consoleSession = await this.sessionFor(request, pass)
     const { id, signInId } = consoleSession
     // A proxy may terminate TLS, so take the scheme from the browser's `Origin`.
     const isEncrypted = request.header('origin')?.startsWith('https:') === true

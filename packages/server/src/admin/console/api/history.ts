@@ -104,10 +104,10 @@ export type EnsembleEvent = EventKind & {
 
 export type EventKind =
   /**
-   * `toMs` is null while the problem lasts. For a killed server, `fromMs` is its last journal entry, and the event is dated at
-   * its restart.
+   * `toMs` is null while the problem lasts. For a killed server, `fromMs` is its last journal entry and `toMs` its restart.
+   * `isUndated` means that the kill happened at an unknown time between them.
    */
-  | Readonly<Omit<ServerTrouble, 'server'>>
+  | Readonly<Omit<ServerTrouble, 'server'> & { isUndated?: true }>
   | { readonly type: 'started'; readonly version: string }
   /** `joined` means that the server joined a leader that was already elected. */
   | { readonly type: 'elected' | 'joined'; readonly leader: number; readonly epoch: number }

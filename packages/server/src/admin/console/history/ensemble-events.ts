@@ -75,30 +75,43 @@ function incidentDrafts(entries: readonly ServerEntry[]): Map<ServerTrouble, Dra
       drafts.set(incident, leaderless.event)
       continue
     }
-    const event = draft(kind, type === 'killed' ? killTimeMs(incident, incidents, joins) : fromMs, server ?? 0)
+    // No journal records a kill, but the other members may have noticed it.
+    const timeMs = type === 'killed' ? (leaderLossMs(incident, incidents, joins) ?? clientMoveMs(incident, entries)) : fromMs
+    const event = draft(timeMs === null ? { ...kind, isUndated: true } : kind, timeMs ?? fromMs + 1, server ?? 0)
     if (type === 'no leader') leaderless = { event, toMs }
     drafts.set(incident, event)
   }
   return drafts
 }
 
-/**
- * Estimates the time of a kill, which no journal records. A leader died just before its followers lost it. Of any other server
- * it is only known that it died after its last journal entry.
- */
-function killTimeMs(
+/** The moment before the followers of a killed leader lost it. Null if the server did not lead, or if none recorded the loss. */
+function leaderLossMs(
   { server, fromMs, toMs }: ServerTrouble,
   incidents: readonly ServerTrouble[],
   joins: readonly (ServerEntry & { readonly event: 'joined' })[],
-): number {
+): number | null {
   const role = joins.findLast(({ writer, ms }) => writer === server && ms <= fromMs)
-  if (role?.leader !== server) return fromMs + 1
+  if (role?.leader !== server) return null
   const electedMs = joins.find(({ epoch, ms }) => ms > fromMs && epoch > role.epoch)?.ms ?? Number.POSITIVE_INFINITY
   // A follower that joined this leader again had a problem of its own.
   const loss = incidents.find(
     (each) => each.type === 'no leader' && each.fromMs > fromMs && (each.toMs ?? electedMs) >= electedMs,
   )
-  return loss !== undefined && loss.fromMs < Math.min(toMs ?? electedMs, electedMs) ? loss.fromMs - 1 : fromMs + 1
+  return loss !== undefined && loss.fromMs < Math.min(toMs ?? electedMs, electedMs) ? loss.fromMs - 1 : null
+}
+
+/** The moment before the first client of a killed server resumed its session at another member. Null if none did. */
+function clientMoveMs({ server, fromMs, toMs }: ServerTrouble, entries: readonly ServerEntry[]): number | null {
+  const sessions = new Set<string>()
+  for (const entry of entries) {
+    if (toMs !== null && entry.ms >= toMs) break
+    const isOwn = entry.writer === server
+    if (isOwn && entry.event === 'start') sessions.clear()
+    else if (isOwn && entry.event === 'gone') sessions.delete(entry.session)
+    else if (isOwn && entry.event === 'connected') sessions.add(entry.session)
+    else if (entry.event === 'connected' && sessions.delete(entry.session) && entry.ms > fromMs) return entry.ms - 1
+  }
+  return null
 }
 
 /** Drops the brief "no leader" period of a server that is shutting down, which is not a separate outage. */
