@@ -25,7 +25,8 @@ const compiledPackages = {
 const POSIX_TESTS = [
   'packages/bench/test/standstill-command.test.ts',
   'packages/cli/test/{container,pod}/**',
-  'tests/integration/{container-entrypoint,host-troubles,idle-server,launcher-exit-codes,launcher-logs,launcher-status,launchers,lock-command,shell-process,zabbix}.test.ts',
+  'tests/integration/commands/{container-entrypoint,launcher-exit-codes,launcher-logs,launcher-status,launchers,lock-command,shell-process,zabbix}.test.ts',
+  'tests/integration/protocol/{host-troubles,idle-server}.test.ts',
 ]
 
 const COMPILE = 'tests/support/compile.ts'
@@ -65,12 +66,12 @@ const WITH_SERVERS: Settings = { ...COMMON, ...timeouts(2), maxWorkers: availabl
 const UNIT = ['packages/*/test/**/*.test.ts', 'tests/unit/**/*.test.ts']
 /** These compute for seconds without a pause, which would starve the real servers of other tests. */
 const SIMULATIONS = [
-  'packages/simulator/test/**/*.test.ts',
+  '{packages/simulator/test,tests/simulated}/**/*.test.ts',
   'packages/client/test/**/{delete-tree,hostile-server,types}.test.ts',
   'packages/core/test/**/{backup,memory-compaction,fuzzy-snapshot,long-transaction,session-end}.test.ts',
   'packages/server/test/**/{changed-directory,container-reaper,corrupt-files,incremental-*,long-*,local-history,request-memory,write-budget}.test.ts',
   'packages/storage/test/log/txn-log-crash.test.ts',
-  'tests/integration/parser-fuzz.test.ts',
+  'tests/integration/protocol/parser-fuzz.test.ts',
 ]
 /** The playground is not installed with the product, so its tests are a suite of their own. */
 const LESSONS = ['packages/playground/test/**/*.test.ts']
@@ -98,13 +99,20 @@ export const GROUPS: Readonly<Record<string, Settings>> = {
 /** What `npm test` runs of each group, in three minutes on two cores: every package, and each main guarantee once. */
 const QUICK: Readonly<Record<string, string[]>> = {
   unit: UNIT,
-  simulation: ['packages/simulator/test/{invariants/*,world/*,failover,session-end,run/simulation}.test.ts'],
+  simulation: [
+    'packages/simulator/test/{invariants/*,world/*,run/simulation}.test.ts',
+    'tests/simulated/server/{failover,session-end}.test.ts',
+  ],
   integration: [
     'packages/bench/test/command-line.test.ts',
     'packages/recipes/test/{every-recipe,lock/lock,queue/consumer}.test.ts',
     'packages/testing/test/start-server.test.ts',
-    'tests/integration/{durability,system-calls,data-formats,ensemble,ordering,sessions,watches,multi,access-matrix}.test.ts',
-    'tests/integration/{client/operations,npm-start,script-commands,tracing}.test.ts',
+    'tests/integration/ensemble/ensemble.test.ts',
+    'tests/integration/protocol/{durability,system-calls,data-formats,ordering,sessions,watches,multi}.test.ts',
+    'tests/integration/security/access-matrix.test.ts',
+    'tests/integration/client/both-servers/operations.test.ts',
+    'tests/integration/commands/{npm-start,script-commands}.test.ts',
+    'tests/integration/protocol/tracing.test.ts',
   ],
 }
 
@@ -123,40 +131,48 @@ function recipesAgainst(line: '3.4' | '3.5'): Settings {
   return { ...WITH_SERVERS, include, globalSetup: [COMPILE, APACHE_SERVER], env: { TSKEEPER_TEST_RELEASE: line } }
 }
 
-/** Unless it says otherwise, a project has the tests in the folder of its name. */
+function testsIn(folder: string): string[] {
+  return [`tests/${folder}/**/*.test.ts`]
+}
+
 export const PROJECTS: Readonly<Record<string, Settings>> = {
   ...GROUPS,
   // The applications have timeouts, so they must not compete for processors.
-  applications: { fileParallelism: false, ...timeouts(20) },
+  applications: { include: testsIn('compat/applications'), fileParallelism: false, ...timeouts(20) },
   'bad-day': {
-    include: ['tests/drill/bad-day.test.ts'],
-    globalSetup: [COMPILE, 'tests/upgrade/previous-release.ts'],
+    include: ['tests/faults/drill/bad-day.test.ts'],
+    globalSetup: [COMPILE, 'tests/compat/upgrade/previous-release.ts'],
     ...timeouts(60),
   },
-  client: { fileParallelism: false, ...timeouts(60) },
+  client: { include: testsIn('faults/client'), fileParallelism: false, ...timeouts(60) },
   'client-apache': {
     ...WITH_SERVERS,
-    include: ['tests/integration/client/*.test.ts', 'packages/recipes/test/**/*.test.ts'],
+    include: ['tests/integration/client/both-servers/*.test.ts', 'packages/recipes/test/**/*.test.ts'],
     globalSetup: [COMPILE, APACHE_SERVER],
     env: { TSKEEPER_TARGET: 'apache' },
   },
   // Each test continues from the state that the previous one left.
-  console: { bail: 1, ...timeouts(5) },
-  drill: { include: ['tests/drill/drill.test.ts'], ...timeouts(20) },
+  console: { include: testsIn('browser/console'), bail: 1, ...timeouts(5) },
+  drill: { include: ['tests/faults/drill/drill.test.ts'], ...timeouts(20) },
   // The Dockerfile has its own build.
-  image: { globalSetup: [], ...timeouts(2) },
-  kerberos: { fileParallelism: false, ...timeouts(5) },
+  image: { include: testsIn('deployment/image'), globalSetup: [], ...timeouts(2) },
+  kerberos: { include: testsIn('compat/kerberos'), fileParallelism: false, ...timeouts(5) },
   // `run.sh` in that folder provides the tools and the namespaces.
-  kubernetes: timeouts(30, 5),
+  kubernetes: { include: testsIn('deployment/kubernetes'), ...timeouts(30, 5) },
   lessons: { ...COMMON, include: LESSONS },
   'old-servers-3.4': recipesAgainst('3.4'),
   'old-servers-3.5': recipesAgainst('3.5'),
-  operations: { globalSetup: [COMPILE, PACK], ...timeouts(2) },
-  playground: timeouts(3),
-  release: { globalSetup: [COMPILE, PACK], ...timeouts(1) },
-  runtimes: timeouts(1, 10),
-  site: timeouts(10),
-  upgrade: { globalSetup: [COMPILE, 'tests/upgrade/previous-release.ts'], fileParallelism: false, ...timeouts(30) },
+  operations: { include: testsIn('deployment/operations'), globalSetup: [COMPILE, PACK], ...timeouts(2) },
+  playground: { include: testsIn('browser/playground'), ...timeouts(3) },
+  release: { include: testsIn('deployment/release'), globalSetup: [COMPILE, PACK], ...timeouts(1) },
+  runtimes: { include: testsIn('deployment/runtimes'), ...timeouts(1, 10) },
+  site: { include: testsIn('browser/site'), ...timeouts(10) },
+  upgrade: {
+    include: testsIn('compat/upgrade'),
+    globalSetup: [COMPILE, 'tests/compat/upgrade/previous-release.ts'],
+    fileParallelism: false,
+    ...timeouts(30),
+  },
 }
 
 const test: TestUserConfig = {
@@ -165,7 +181,6 @@ const test: TestUserConfig = {
     plugins: [compiledPackages],
     test: {
       name,
-      include: [`tests/${name}/**/*.test.ts`],
       globalSetup: [COMPILE],
       execArgv: FIXED_DRAWS,
       server: { deps: { external: [/\/packages\/[^/]+\/dist\//, /\/dist\/recipes\//] } },

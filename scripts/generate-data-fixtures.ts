@@ -1,4 +1,4 @@
-// Uses the servers, recipes and shell of the previous release to write the files for tests/integration/data-formats.test.ts:
+// Uses the servers, recipes and shell of the previous release to write the files for tests/integration/protocol/data-formats.test.ts:
 //
 //   npx tsx scripts/generate-data-fixtures.ts BUILT_CHECKOUT VERSION
 

@@ -1,6 +1,6 @@
 // Renders the manifests for clusters without Helm from the chart, for `npm run generate`.
 
-import { renderChart } from '../tests/operations/helm.ts'
+import { renderChart } from '../tests/deployment/operations/helm.ts'
 
 export const MANIFESTS = 'conf/kubernetes/tskeeper.yaml'
 

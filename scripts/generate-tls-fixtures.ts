@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-const TARGET = resolve(fileURLToPath(new URL('..', import.meta.url)), 'packages/server/test/security/tls/golden')
+const TARGET = resolve(fileURLToPath(new URL('..', import.meta.url)), 'tests/support/golden/tls')
 const DAYS = '36500'
 /** The password of all stores and encrypted keys. */
 const PASSWORD = 'storepass'

@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-const TARGET = fileURLToPath(new URL('../packages/server/test/security/tls/golden/trust-cases.json', import.meta.url))
+const TARGET = fileURLToPath(new URL('../tests/support/golden/tls/trust-cases.json', import.meta.url))
 const scratch = mkdtempSync(join(tmpdir(), 'trust-fixtures-'))
 const file = (name: string): string => join(scratch, name)
 const openssl = (...arguments_: string[]): string =>

@@ -1,4 +1,4 @@
-# The checks of every change. The suites are in tests/suites/table.ts; `.ci/run` runs them on one machine.
+# The checks of every change. The suites are in tests/tools/suites/table.ts; `.ci/run` runs them on one machine.
 name: CI
 
 on:
@@ -57,7 +57,7 @@ jobs:
       - uses: ./.github/actions/set-up
       - id: list
         run: |
-          suites=$(npx tsx tests/suites/run.ts list change)
+          suites=$(npx tsx tests/tools/suites/run.ts list change)
           echo "suites=$suites" >> "$GITHUB_OUTPUT"
 
   suites:
@@ -88,5 +88,5 @@ jobs:
         with:
           init-shell: none
       - uses: ./.github/actions/set-up
-      - run: npx tsx tests/suites/run.ts install "$SUITE"
-      - run: npx tsx tests/suites/run.ts run "$SUITE"
+      - run: npx tsx tests/tools/suites/run.ts install "$SUITE"
+      - run: npx tsx tests/tools/suites/run.ts run "$SUITE"

@@ -1,4 +1,4 @@
-# The long suites of tests/suites/table.ts, each night with new seeds. The table gives the parts of each, and their versions of Node.
+# The long suites of tests/tools/suites/table.ts, each night with new seeds. The table gives the parts of each, and their versions of Node.
 name: Nightly
 
 on:
@@ -20,7 +20,7 @@ jobs:
       - uses: ./.github/actions/set-up
       - id: list
         run: |
-          suites=$(npx tsx tests/suites/run.ts list nightly)
+          suites=$(npx tsx tests/tools/suites/run.ts list nightly)
           echo "suites=$suites" >> "$GITHUB_OUTPUT"
 
   suites:
@@ -57,5 +57,5 @@ jobs:
         with:
           node-version: ${{ matrix.suite.nodeVersion }}
           seed: ${{ steps.seed.outputs.seed }}
-      - run: npx tsx tests/suites/run.ts install "$SUITE"
-      - run: npx tsx tests/suites/run.ts run "$SUITE"
+      - run: npx tsx tests/tools/suites/run.ts install "$SUITE"
+      - run: npx tsx tests/tools/suites/run.ts run "$SUITE"

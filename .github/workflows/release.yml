@@ -24,7 +24,7 @@ jobs:
       - name: The tag names the version of the packages
         run: test "$GITHUB_REF_NAME" = "v$(node --print 'require("./package.json").version')"
       - name: Install nfpm
-        run: mkdir "$RUNNER_TEMP/tools" && tests/operations/install.sh "$RUNNER_TEMP/tools" nfpm && echo "$RUNNER_TEMP/tools" >> "$GITHUB_PATH"
+        run: mkdir "$RUNNER_TEMP/tools" && tests/deployment/operations/install.sh "$RUNNER_TEMP/tools" nfpm && echo "$RUNNER_TEMP/tools" >> "$GITHUB_PATH"
       - run: npm run release:address
       - run: npm run release:linux
       - run: npm run playground

@@ -2,7 +2,7 @@
 
 import { Shell } from '../../packages/cli/src/shell/shell.ts'
 import { ShellSession } from '../../packages/cli/src/shell/shell-session.ts'
-import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
+import { FakeEnvironment } from '../support/fake-environment.ts'
 
 /** The result of one line. */
 export interface Entered {

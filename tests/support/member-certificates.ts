@@ -3,7 +3,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-const FILE = new URL('../../packages/server/test/security/tls/golden/hostnames.json', import.meta.url)
+const FILE = new URL('golden/tls/hostnames.json', import.meta.url)
 
 export function certifiedHostOf(id: number): string {
   return `zk${id}.members.test`

@@ -35,7 +35,7 @@ test.each(Object.entries(USES))('%s has an example that is explained, and run by
   expect(existsSync(`${EXAMPLES}${example}`)).toBe(true)
   expect(readFileSync(`${EXAMPLES}README.md`, 'utf8')).toContain(example)
   const named = new RegExp(`['"\`]${example.replace('.', '\\.')}['"\`/]`)
-  const tests = readdirSync(INTEGRATION).filter((file) => file.endsWith('.test.ts'))
+  const tests = readdirSync(INTEGRATION, { recursive: true, encoding: 'utf8' }).filter((file) => file.endsWith('.test.ts'))
   expect(tests.filter((file) => named.test(readFileSync(`${INTEGRATION}${file}`, 'utf8')))).not.toEqual([])
 })
 

@@ -4,8 +4,8 @@ import { readFileSync } from 'node:fs'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import config from '../../vitest.config.ts'
-import { CHANGE_SUITES } from '../suites/table.ts'
 import { TEST_SEED } from '../support/test-seed.ts'
+import { CHANGE_SUITES } from '../tools/suites/table.ts'
 
 test('property tests draw from the seed of the tests', () => {
   expect(fc.sample(fc.integer(), 20)).toEqual(fc.sample(fc.integer(), { numRuns: 20, seed: TEST_SEED }))

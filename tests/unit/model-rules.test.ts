@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { searchesOf } from '../models/spin.ts'
+import { searchesOf } from '../tools/models/spin.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const MODELS = readdirSync(join(ROOT, 'models')).filter((file) => file.endsWith('.pml'))
@@ -26,7 +26,13 @@ function missingIn(lines: readonly string[], rules: readonly string[]): string[]
 
 const manual = ['zab', 'disks', 'sessions'].map((page) => read(`docs/internals/${page}.md`))
 const code = linesIn('packages/core/src', 'packages/storage/src', 'packages/server/src')
-const tests = linesIn('packages/core/test', 'packages/server/test', 'packages/simulator/test', 'tests/integration')
+const tests = linesIn(
+  'packages/core/test',
+  'packages/server/test',
+  'packages/simulator/test',
+  'tests/simulated',
+  'tests/integration',
+)
 
 test.each(MODELS)('the manual and the code name each rule that %s can switch off', (model) => {
   const macros = new Set(read('models', model).match(/(?<=\bWITHOUT_)\w+/g))

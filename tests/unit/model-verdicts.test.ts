@@ -1,7 +1,7 @@
 // Checks how `npm run test:models` reads a model's header and the verifier's report.
 
 import { expect, test } from 'vitest'
-import { searchesOf, verdictOf } from '../models/spin.ts'
+import { searchesOf, verdictOf } from '../tools/models/spin.ts'
 
 const CHECK = { flags: [], rule: null }
 const RULE = { flags: [], rule: 'owner-only' }

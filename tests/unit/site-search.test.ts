@@ -1,4 +1,4 @@
-// The rules of the site's search. tests/site asks the real manual, in a browser.
+// The rules of the site's search. tests/browser/site asks the real manual, in a browser.
 
 import { expect, test } from 'vitest'
 import ManualSearch from '../../site/search/search.ts'

@@ -8,9 +8,9 @@ import { itemsOfShard } from '../../packages/simulator/src/cli/shard.ts'
 import { SEQUENCES } from '../faults/ensemble-operators.ts'
 import { PAUSES } from '../faults/ensemble-pauses.ts'
 import { ROUNDS } from '../faults/ensemble-storm.ts'
-import { bySeed, byShard, SEEDS_PER_NIGHT } from '../suites/parts.ts'
-import { NIGHTLY_JOBS, NIGHTLY_SUITES } from '../suites/table.ts'
 import { isPosix } from '../support/system.ts'
+import { bySeed, byShard, SEEDS_PER_NIGHT } from '../tools/suites/parts.ts'
+import { NIGHTLY_JOBS, NIGHTLY_SUITES } from '../tools/suites/table.ts'
 
 const cwd = fileURLToPath(new URL('../../', import.meta.url))
 const read = (path: string) => readFileSync(`${cwd}${path}`, 'utf8')
@@ -53,7 +53,7 @@ test.each([
 })
 
 test('a shard that does not exist is refused', () => {
-  const { status, stderr } = spawnSync(process.execPath, [...TSX, 'tests/models/run.ts', '--shard', '3/2'], {
+  const { status, stderr } = spawnSync(process.execPath, [...TSX, 'tests/tools/models/run.ts', '--shard', '3/2'], {
     cwd,
     encoding: 'utf8',
   })
@@ -71,7 +71,7 @@ test('a series that is bounded by minutes stays within the seeds of its night', 
 })
 
 test('the list of suites gives the minutes of each nightly one', () => {
-  const { stderr } = spawnSync(process.execPath, [...TSX, 'tests/suites/run.ts', 'run'], { cwd, encoding: 'utf8' })
+  const { stderr } = spawnSync(process.execPath, [...TSX, 'tests/tools/suites/run.ts', 'run'], { cwd, encoding: 'utf8' })
   const listed = [...stderr.matchAll(/'([^']+)' \((?:\d+ parts of )?(\d+) min\)/g)].map(([, name, time]) => [name, Number(time)])
   expect(listed).toEqual(NIGHTLY_SUITES.map(({ name, minutes }) => [name, minutes]))
 })
@@ -80,5 +80,5 @@ test.runIf(isPosix).each([
   ['crashes', 'usage: test:faults'],
   ['models', 'usage: npm run test:models'],
 ])("further arguments reach the program of the suite '%s'", (name, usage) => {
-  expect(runNode(...TSX, 'tests/suites/run.ts', 'run', name, '--help')).toContain(usage)
+  expect(runNode(...TSX, 'tests/tools/suites/run.ts', 'run', name, '--help')).toContain(usage)
 })

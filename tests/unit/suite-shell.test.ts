@@ -3,8 +3,8 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { type Outcome, runShell } from '../suites/shell.ts'
 import { isPosix } from '../support/system.ts'
+import { type Outcome, runShell } from '../tools/suites/shell.ts'
 
 async function run(command: string, limitMs: number): Promise<{ outcome: Outcome; printed: string }> {
   const cwd = mkdtempSync(join(tmpdir(), 'tskeeper-shell-'))

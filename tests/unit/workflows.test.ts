@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { GROUPS, PROJECTS } from '../../vitest.config.ts'
-import { CHANGE_SUITES, NIGHTLY_SUITES, partsOf } from '../suites/table.ts'
+import { CHANGE_SUITES, NIGHTLY_SUITES, partsOf } from '../tools/suites/table.ts'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
 const read = (path: string): string => readFileSync(`${root}${path}`, 'utf8')
@@ -110,7 +110,7 @@ test('the slow tests follow npm test in every job, and in .ci/run', () => {
 
 test('a suite runs every project of Vitest', () => {
   const commands = [...CHANGE_SUITES, ...NIGHTLY_SUITES].flatMap(({ command }) => command).join('\n')
-  const named = [...`${commands} ${read('tests/kubernetes/run.sh')}`.matchAll(/--project ([\w.-]+)/g)]
+  const named = [...`${commands} ${read('tests/deployment/kubernetes/run.sh')}`.matchAll(/--project ([\w.-]+)/g)]
   expect(new Set([...Object.keys(GROUPS), ...named.map(([, name]) => name)])).toEqual(new Set(Object.keys(PROJECTS)))
 })
 

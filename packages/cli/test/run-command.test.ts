@@ -1,8 +1,8 @@
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
+import { FakeEnvironment } from '../../../tests/support/fake-environment.ts'
 import { runCommand } from '../src/run-command.ts'
-import { FakeEnvironment } from './fake-environment.ts'
 
 async function run(...argv: string[]): Promise<{ exitCode: number; stdout: string; stderr: string }> {
   const environment = new FakeEnvironment({ ZOOCFGDIR: '/nowhere' })

@@ -1,7 +1,7 @@
 // A simulated environment for one client: virtual time, seeded randomness and scripted servers.
 
 import { SeededRandom } from '@tskeeper/protocol/basics'
-import { ManualTime } from '../../protocol/test/basics/manual-time.ts'
+import { ManualTime } from '../../../tests/support/manual-time.ts'
 import type {
   ClientOptions,
   ClientRuntime,

@@ -1,4 +1,4 @@
-// Choosing the snapshot for a past tree. tests/integration/past-tree.test.ts checks the resulting trees against their digests.
+// Choosing the snapshot for a past tree. tests/integration/protocol/past-tree.test.ts checks the resulting trees against their digests.
 
 import { beginSnapshot, Database } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/protocol/basics'
@@ -6,7 +6,7 @@ import { ByteWriter, DIGEST_VERSION, Op, type Transaction, writeTransaction } fr
 import type { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../protocol/test/basics/manual-runtime.ts'
+import { ManualClock } from '../../../tests/support/manual-runtime.ts'
 import { readChangePage } from '../src/change-page.ts'
 import { storyPieces } from '../src/explanation-text.ts'
 import type { HistorySource } from '../src/history-source.ts'

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { anyCharacter } from '../../../tests/support/any-character.ts'
 import { ByteReader, ByteWriter } from '../src/server.ts'
-import { anyCharacter } from './any-character.ts'
 
 test('a writer grows and keeps the written bytes', () => {
   const out = new ByteWriter(0)

@@ -4,6 +4,7 @@
 import { readFileSync } from 'node:fs'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { anyCharacter } from '../../../tests/support/any-character.ts'
 import {
   ByteReader,
   ByteWriter,
@@ -18,7 +19,6 @@ import {
   writeElectionHandshake,
   writeElectionNotification,
 } from '../src/server.ts'
-import { anyCharacter } from './any-character.ts'
 
 interface Link {
   readonly bytes: Uint8Array

@@ -1,10 +1,10 @@
 // The generated codecs by record name, with generators of random records, so that one test covers all records.
 
 import fc from 'fast-check'
+import { anyCharacter } from '../../../tests/support/any-character.ts'
 import { recordSchemas } from '../src/generated/record-schemas.ts'
 import * as protocol from '../src/server.ts'
 import { ByteReader, ByteWriter } from '../src/server.ts'
-import { anyCharacter } from './any-character.ts'
 
 export interface RecordCodec {
   readonly name: string

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { anyCharacter } from '../../../tests/support/any-character.ts'
 import { utf8Bytes, utf8Length, utf8Read, utf8Write } from '../src/server.ts'
-import { anyCharacter } from './any-character.ts'
 
 const REPLACEMENT = '\ufffd'
 

@@ -3,10 +3,10 @@
 
 import { decodeText, type ZooKeeper } from '@tskeeper/client'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { expectMutualExclusion, RECIPE_TABLE } from '../../../tests/support/recipe-table/recipe-table.ts'
+import { PATH } from '../../../tests/support/recipe-table/roles.ts'
 import * as recipes from '../src/index.ts'
 import { Opcode, until, World } from './support/test-world.ts'
-import { expectMutualExclusion, RECIPE_TABLE } from './table/recipe-table.ts'
-import { PATH } from './table/roles.ts'
 
 /** The opcodes that each old release does not support. Both support the authentication and session opcodes. */
 const UNKNOWN = {

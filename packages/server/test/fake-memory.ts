@@ -1,5 +1,5 @@
-import { ManualClock } from '../../protocol/test/basics/manual-runtime.ts'
-import { RecordingLogger } from '../../protocol/test/basics/recording-logger.ts'
+import { ManualClock } from '../../../tests/support/manual-runtime.ts'
+import { RecordingLogger } from '../../../tests/support/recording-logger.ts'
 import type { MemoryMeter } from '../src/runtime/process-memory.ts'
 import { PrepMetrics } from '../src/telemetry/metrics/server-metrics.ts'
 import { MemoryGuard } from '../src/writes/memory-guard.ts'

@@ -7,7 +7,7 @@ import { type Network, type NetworkConnection, nodeRuntime } from '@tskeeper/ser
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { startServer } from '@tskeeper/testing'
 import { expect, test, vi } from 'vitest'
-import { SteppedTime } from './stepped-time.ts'
+import { SteppedTime } from '../../../tests/support/stepped-time.ts'
 
 // A slow machine must not fail a test.
 vi.setConfig({ testTimeout: 60_000 })

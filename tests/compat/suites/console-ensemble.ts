@@ -1,6 +1,6 @@
 /** Tests the web console of a member whose leader runs Apache's server. */
 import type { Gathered, LogReply, Overview } from '@tskeeper/server/internal/admin/console/api'
-import { ConsoleVisitor } from '../../integration/console-visitor.ts'
+import { ConsoleVisitor } from '../../support/console-visitor.ts'
 import { ProcessEnsemble, SUPER_DIGEST, SUPER_IDENTITY } from '../../support/process-ensemble.ts'
 import { freePort } from '../../support/server-process.ts'
 import { checkEqual, runCase, type Suite } from '../suite.ts'

@@ -8,7 +8,7 @@ import { check, runCase, type Suite, type SuiteContext } from '../suite.ts'
 import { JAVA, ZOOKEEPER_JAR } from './cli-session.ts'
 import { letLastLead, planOf } from './mixed-plans.ts'
 
-const KEYS = join(dirname(fileURLToPath(import.meta.url)), '../../../packages/server/test/security/tls/golden')
+const KEYS = join(dirname(fileURLToPath(import.meta.url)), '../../support/golden/tls')
 const PASSWORD = 'storepass'
 
 export const tlsEnsembleSuite: Suite = {

@@ -9,7 +9,7 @@ import { check, checkEqual, runCase, type Suite, type SuiteContext } from '../su
 import { APACHE_CLI, type CliProgram, CliSession, JAVA, ZOOKEEPER_JAR } from './cli-session.ts'
 
 const HERE = dirname(fileURLToPath(import.meta.url))
-const KEYS = join(HERE, '../../../packages/server/test/security/tls/golden')
+const KEYS = join(HERE, '../../support/golden/tls')
 const PYTHON = '/usr/bin/python3'
 const PASSWORD = 'storepass'
 const ALICE = 'CN=alice,OU=Ops,O=Example\\, Inc.,C=DE'

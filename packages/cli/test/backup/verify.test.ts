@@ -13,6 +13,7 @@ import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import type { SnapshotFormat } from '@tskeeper/storage/snapshot/snapshot-format'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { FakeEnvironment } from '../../../../tests/support/fake-environment.ts'
 import { TreeMutator } from '../../../core/src/database/tree-mutator.ts'
 import { beginBackup, beginSnapshot, SeededRandom } from '../../../core/src/index.ts'
 import { logBytes } from '../../../history/test/sample-directory.ts'
@@ -20,7 +21,6 @@ import { writerOptions } from '../../../storage/test/snapshot/sample-snapshot.ts
 import { backupSummaryText } from '../../src/backup/restore-summary.ts'
 import { runCommand } from '../../src/run-command.ts'
 import { timeText } from '../../src/text/time-arguments.ts'
-import { FakeEnvironment } from '../fake-environment.ts'
 
 class History {
   readonly root = mkdtempSync(join(tmpdir(), 'tskeeper-verify-'))

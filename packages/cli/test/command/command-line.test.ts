@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
+import { FakeEnvironment } from '../../../../tests/support/fake-environment.ts'
 import { readRestoreArguments } from '../../src/backup/restore-options.ts'
 import { readCommandLine } from '../../src/command/command-line.ts'
-import { FakeEnvironment } from '../fake-environment.ts'
 
 const SYNTAX = {
   command: 'tskeeper try',

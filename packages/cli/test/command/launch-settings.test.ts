@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { FakeEnvironment } from '../../../../tests/support/fake-environment.ts'
 import {
   type LaunchOptions,
   nodeFlags,
@@ -7,7 +8,6 @@ import {
   serverCommandLine,
   serverOutputPath,
 } from '../../src/command/launch-settings.ts'
-import { FakeEnvironment } from '../fake-environment.ts'
 
 const NOTHING = { configDirectory: null, configFile: null }
 

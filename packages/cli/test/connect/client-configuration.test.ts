@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { CLIENT_SERVICE, DigestMd5Server } from '@tskeeper/protocol/sasl'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { FakeEnvironment } from '../../../../tests/support/fake-environment.ts'
 import { ConnectSettings } from '../../src/connect/settings.ts'
-import { FakeEnvironment } from '../fake-environment.ts'
 
 const PEM = '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n'
 const folder = mkdtempSync(join(tmpdir(), 'tskeeper-client-configuration-'))
@@ -62,7 +62,7 @@ test('a store in an unknown format is refused', async () => {
   })
 })
 
-const golden = (name: string): string => join(import.meta.dirname, '../../../server/test/security/tls/golden', name)
+const golden = (name: string): string => join(import.meta.dirname, '../../../../tests/support/golden/tls', name)
 const certificateIn = (name: string): X509Certificate => new X509Certificate(readFileSync(golden(name)))
 
 /** Reads TLS settings, whose names omit the prefix `zookeeper.ssl.`. */

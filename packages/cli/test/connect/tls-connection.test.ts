@@ -7,7 +7,7 @@ import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { connectTls, tlsRefusalAdvice } from '../../src/connect/tls-connection.ts'
 
 const golden = (name: string): string =>
-  readFileSync(new URL(`../../../server/test/security/tls/golden/${name}`, import.meta.url), 'utf8')
+  readFileSync(new URL(`../../../../tests/support/golden/tls/${name}`, import.meta.url), 'utf8')
 const certificate = golden('client.pem')
 const { validFrom, validTo } = new X509Certificate(certificate)
 const [from, to] = [new Date(validFrom), new Date(validTo)]

@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { FakeEnvironment } from '../../../../tests/support/fake-environment.ts'
 import { readLocalConfig } from '../../src/connect/local-config.ts'
 import { checkLocalCertificateName } from '../../src/doctor/startup-checks.ts'
 import { runCommand } from '../../src/run-command.ts'
-import { FakeEnvironment } from '../fake-environment.ts'
 
 async function doctor(...args: string[]): Promise<readonly [number, string]> {
   const environment = new FakeEnvironment({ ZOOCFGDIR: '/nowhere' })
@@ -73,7 +73,7 @@ function member(lines: (folder: string) => string[]) {
   return readLocalConfig(join(folder, 'zoo.cfg'), { variables: {}, workingDirectory: folder })
 }
 
-const golden = (name: string): string => join(import.meta.dirname, '../../../server/test/security/tls/golden', name)
+const golden = (name: string): string => join(import.meta.dirname, '../../../../tests/support/golden/tls', name)
 
 test.each([
   ['server.pem', '', 0],

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { FakeEnvironment } from '../../../../tests/support/fake-environment.ts'
 import { runCleanup } from '../../src/files/cleanup.ts'
-import { FakeEnvironment } from '../fake-environment.ts'
 
 const SNAPSHOT = join(import.meta.dirname, '../../../storage/test/golden/s3/version-2/snapshot.100000017')
 let home = ''

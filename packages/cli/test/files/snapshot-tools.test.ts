@@ -5,11 +5,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { FakeEnvironment } from '../../../../tests/support/fake-environment.ts'
 import type { Environment } from '../../src/command/environment.ts'
 import { runSnapshotComparison } from '../../src/files/compare-snapshots.ts'
 import { runSnapshotPrint } from '../../src/files/print-snapshot.ts'
 import { runSnapshotSummary } from '../../src/files/summarise-snapshot.ts'
-import { FakeEnvironment } from '../fake-environment.ts'
 
 const GOLDEN = join(import.meta.dirname, '../../../storage/test/golden')
 const FOLDER = join(GOLDEN, 'format-1/member-1/version-2')

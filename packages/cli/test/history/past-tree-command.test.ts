@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { beforeEach, expect, test, vi } from 'vitest'
+import { FakeEnvironment } from '../../../../tests/support/fake-environment.ts'
 import { runCommand } from '../../src/run-command.ts'
-import { FakeEnvironment } from '../fake-environment.ts'
 
 /** Written by Apache's servers. */
 const GOLDEN = join(import.meta.dirname, '../../../storage/test/golden/s1')

@@ -3,9 +3,9 @@ import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { FakeEnvironment } from '../../../../tests/support/fake-environment.ts'
 import { parseMembersOption } from '../../src/init/init-members.ts'
 import { runCommand } from '../../src/run-command.ts'
-import { FakeEnvironment } from '../fake-environment.ts'
 
 let directory = ''
 

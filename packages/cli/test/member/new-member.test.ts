@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseMembershipText } from '@tskeeper/server/internal/tools'
 import { expect, onTestFinished, test } from 'vitest'
+import { FakeEnvironment } from '../../../../tests/support/fake-environment.ts'
 import { differingAccessControlKeys, referencedCredentialFiles } from '../../src/init/inherited-settings.ts'
 import { planNewMember, serverLineOf } from '../../src/member/new-member.ts'
 import { planArchiveMember } from '../../src/member/plan-archive-member.ts'
 import { runCommand } from '../../src/run-command.ts'
-import { FakeEnvironment } from '../fake-environment.ts'
 
 const map = (keys: object) => new Map(Object.entries(keys))
 

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, expect, test } from 'vitest'
+import { FakeEnvironment } from '../../../../tests/support/fake-environment.ts'
 import { readReplicaCount } from '../../src/pod/kubernetes-api.ts'
 import {
   type PodReport,
@@ -16,10 +17,9 @@ import { findDynamicConfigFile, readOrCreatePassword, writeInitialMembership, wr
 import { parsePodReport } from '../../src/pod/pod-reports.ts'
 import { type PodSettings, podServerLine, readPodSettings } from '../../src/pod/pod-settings.ts'
 import { runCommand } from '../../src/run-command.ts'
-import { FakeEnvironment } from '../fake-environment.ts'
 
 const FOLDER = mkdtempSync(join(tmpdir(), 'tskeeper-pod-'))
-const GOLDEN = fileURLToPath(new URL('../../../server/test/security/tls/golden/', import.meta.url))
+const GOLDEN = fileURLToPath(new URL('../../../../tests/support/golden/tls/', import.meta.url))
 const VARIABLES = {
   POD_NAME: 'my-zk-2',
   POD_NAMESPACE: 'default',

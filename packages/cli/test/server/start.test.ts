@@ -2,9 +2,9 @@ import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync, tru
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest'
+import { FakeEnvironment } from '../../../../tests/support/fake-environment.ts'
 import { readLaunchSettings } from '../../src/command/launch-settings.ts'
 import { start } from '../../src/server/start.ts'
-import { FakeEnvironment } from '../fake-environment.ts'
 
 let directory = ''
 

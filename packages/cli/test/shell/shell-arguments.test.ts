@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
+import { FakeEnvironment } from '../../../../tests/support/fake-environment.ts'
 import { explicitConnectString, serverCount } from '../../src/connect/options.ts'
 import { readShellArguments as read } from '../../src/shell/shell-arguments.ts'
-import { FakeEnvironment } from '../fake-environment.ts'
 
 function readShellArguments(args: readonly string[], variables = {}) {
   const { connect, ...rest } = read(args)

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { FakeEnvironment } from '../../../../tests/support/fake-environment.ts'
 import { hasColours, runShell } from '../../src/shell/shell-command.ts'
-import { FakeEnvironment } from '../fake-environment.ts'
 
 test.each([
   [{ TERM: 'xterm-256color' }, true],

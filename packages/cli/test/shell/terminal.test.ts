@@ -1,7 +1,7 @@
 import { PassThrough } from 'node:stream'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { FakeEnvironment } from '../../../../tests/support/fake-environment.ts'
 import { InteractiveTerminal } from '../../src/shell/terminal.ts'
-import { FakeEnvironment } from '../fake-environment.ts'
 import { Screen } from './screen.ts'
 
 // Readline disables line editing on dumb terminals.

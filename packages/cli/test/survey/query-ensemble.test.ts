@@ -2,12 +2,12 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { type AddressInfo, createServer as createTcpServer, type Server } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
+import { FakeEnvironment } from '../../../../tests/support/fake-environment.ts'
 import { type RestoreStatus, withoutStrangers } from '../../src/backup/restore-status.ts'
 import { Connector } from '../../src/connect/connector.ts'
 import { softwareVersionOf } from '../../src/survey/ensemble-info.ts'
 import { queryEnsemble } from '../../src/survey/query-ensemble.ts'
 import { exampleDiagnosis } from '../doctor/example-info.ts'
-import { FakeEnvironment } from '../fake-environment.ts'
 
 test('a member named by its TLS port is queried only on its admin port', async () => {
   const diagnosis = { error: null, ...exampleDiagnosis(1, { membership: null, client_port: -1, secure_client_port: 2281 }) }

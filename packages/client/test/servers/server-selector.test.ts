@@ -3,7 +3,7 @@
 import { SeededRandom } from '@tskeeper/protocol/basics'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
+import { ManualTime } from '../../../../tests/support/manual-time.ts'
 import { type ClientOptions, type ClientRuntime, type TransportHandler, ZooKeeper } from '../../src/portable.ts'
 import { type FakeConnection, FakeServer } from '../fake-server.ts'
 

@@ -4,7 +4,7 @@ import { ErrorCode, Op } from '@tskeeper/protocol'
 import { SeededRandom } from '@tskeeper/protocol/basics'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
+import { ManualTime } from '../../../../tests/support/manual-time.ts'
 import { type ClientOptions, type ClientRuntime, type TransportHandler, ZooKeeper } from '../../src/portable.ts'
 import { type FakeConnection, FakeServer, nodeBody } from '../fake-server.ts'
 

@@ -1,7 +1,7 @@
 import { epochStart } from '@tskeeper/protocol/basics'
 import { PeerState } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
+import { ManualClock, ManualTimers } from '../../../../tests/support/manual-runtime.ts'
 import { makeQuorumVerifier, parseMembershipText } from '../../src/index.ts'
 import { LearnerController } from '../../src/member/learner-controller.ts'
 import { MemberLifecycle } from '../../src/member/member-lifecycle.ts'

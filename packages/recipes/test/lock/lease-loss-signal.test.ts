@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
+import { ManualTime } from '../../../../tests/support/manual-time.ts'
 import { JointLease } from '../../src/lock/joint-lease.ts'
 import { NodeLease } from '../../src/lock/lease.ts'
 import { LeaseLossSignal } from '../../src/lock/lease-loss-signal.ts'

@@ -1,6 +1,6 @@
 import { OPEN_ACL, ZooKeeperError } from '@tskeeper/client'
 import { expect, test } from 'vitest'
-import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
+import { ManualTime } from '../../../../tests/support/manual-time.ts'
 import { Lock } from '../../src/lock/lock.ts'
 import { ensureDirectory } from '../../src/nodes/directory.ts'
 import { manualClient } from '../support/manual-client.ts'

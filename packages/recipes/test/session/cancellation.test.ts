@@ -1,6 +1,6 @@
 import { ZooKeeperError } from '@tskeeper/client'
 import { expect, test } from 'vitest'
-import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
+import { ManualTime } from '../../../../tests/support/manual-time.ts'
 import { Cancellation, pause, unlessAborted, untilAborted } from '../../src/session/cancellation.ts'
 import { manualClient } from '../support/manual-client.ts'
 

@@ -1,6 +1,6 @@
 import { ZooKeeperError } from '@tskeeper/client'
 import { expect, test } from 'vitest'
-import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
+import { ManualTime } from '../../../../tests/support/manual-time.ts'
 import { retryAcrossSessions, retryInSession } from '../../src/session/retry.ts'
 import { manualClient, settle } from '../support/manual-client.ts'
 

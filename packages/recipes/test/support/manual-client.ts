@@ -1,7 +1,7 @@
 // A minimal fake client for unit tests, with manually advanced time.
 
 import type { Stat, ZooKeeper } from '@tskeeper/client'
-import type { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
+import type { ManualTime } from '../../../../tests/support/manual-time.ts'
 
 /** The client methods that a test provides. */
 export interface ClientStubs {

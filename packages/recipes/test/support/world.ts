@@ -4,7 +4,7 @@
 
 import { type ClientOptions, type ClientState, connect, isZooKeeperError, ZooKeeper } from '@tskeeper/client'
 import { startServer } from '@tskeeper/testing'
-import { UnreliableProxy } from './unreliable-proxy.ts'
+import { UnreliableProxy } from '../../../../tests/support/unreliable-proxy.ts'
 
 const CONNECT_MS = 20_000
 const HOST = '127.0.0.1'

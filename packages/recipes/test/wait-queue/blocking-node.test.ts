@@ -1,7 +1,7 @@
 import { READ_LOCK_MARKER, SEQUENCE_MAX, WAIT_QUEUE_MARKERS } from '@tskeeper/protocol/layouts'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
+import { ManualTime } from '../../../../tests/support/manual-time.ts'
 import { findBlockingNode } from '../../src/wait-queue/contender-node.ts'
 import { manualClient, statOf } from '../support/manual-client.ts'
 

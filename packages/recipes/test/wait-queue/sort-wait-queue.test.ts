@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
+import { ManualTime } from '../../../../tests/support/manual-time.ts'
 import { sortWaitQueue } from '../../src/wait-queue/contender-node.ts'
 import { WAIT_QUEUE_MARKERS } from '../../src/wait-queue/node-name-layout.ts'
 import { manualClient, statOf } from '../support/manual-client.ts'

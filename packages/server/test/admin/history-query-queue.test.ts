@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
+import { ManualTime } from '../../../../tests/support/manual-time.ts'
 import { HistoryQueryQueue } from '../../src/admin/history-query-queue.ts'
 import { fakeMemoryMeter, MIB, memoryGuardOf } from '../fake-memory.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
+import { ManualClock } from '../../../../tests/support/manual-runtime.ts'
 import { PasswordThrottle } from '../../src/admin/password-throttle.ts'
 
 test('each wrong password doubles the delay for its address, up to a minute, without affecting other addresses', () => {

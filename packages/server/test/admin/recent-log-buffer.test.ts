@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
-import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
+import { ManualClock } from '../../../../tests/support/manual-runtime.ts'
+import { RecordingLogger } from '../../../../tests/support/recording-logger.ts'
 import { RecentLogBuffer } from '../../src/admin/recent-log-buffer.ts'
 import { namingNodes } from '../../src/runtime/log-node-paths.ts'
 

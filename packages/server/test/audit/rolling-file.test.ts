@@ -1,7 +1,7 @@
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { expect, test } from 'vitest'
-import { ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
-import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
+import { ManualTimers } from '../../../../tests/support/manual-runtime.ts'
+import { RecordingLogger } from '../../../../tests/support/recording-logger.ts'
 import { RollingFile } from '../../src/audit/rolling-file.ts'
 
 const PATH = '/logs/some.log'

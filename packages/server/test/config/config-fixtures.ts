@@ -4,7 +4,7 @@ import { dirname } from 'node:path'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
-import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
+import { RecordingLogger } from '../../../../tests/support/recording-logger.ts'
 import { type ConfigSources, configFromProperties, loadConfig } from '../../src/config/load-config.ts'
 import type { ServerConfig } from '../../src/config/server-config.ts'
 

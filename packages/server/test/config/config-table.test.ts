@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
+import { RecordingLogger } from '../../../../tests/support/recording-logger.ts'
 import type { SettingType } from '../../src/config/config-entry.ts'
 import { configEntries, entryOfFileKey, entryOfProperty, fileNames, propertyNames } from '../../src/config/config-table.ts'
 import { Settings } from '../../src/config/settings.ts'

@@ -1,7 +1,7 @@
 import { dirname } from 'node:path'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { expect, test, vi } from 'vitest'
-import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
+import { RecordingLogger } from '../../../../tests/support/recording-logger.ts'
 import { checkDataLocation, recordDataLocation } from '../../src/config/data-location.ts'
 import { loadConfig } from '../../src/config/load-config.ts'
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { anyCharacter } from '../../../protocol/test/any-character.ts'
+import { anyCharacter } from '../../../../tests/support/any-character.ts'
 import { formatProperty, parseProperties } from '../../src/config/properties-file.ts'
 
 test.each([

@@ -1,7 +1,7 @@
 import { writeClusterId } from '@tskeeper/storage/directory/cluster-id'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { expect, test } from 'vitest'
-import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
+import { RecordingLogger } from '../../../../tests/support/recording-logger.ts'
 import { quickstartConfigFromArgs } from '../../src/config/quickstart.ts'
 
 function read(words: readonly string[], disk = new MemoryDisk(), logger = new RecordingLogger()): string | undefined {

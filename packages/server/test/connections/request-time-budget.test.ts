@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
+import { ManualClock, ManualTimers } from '../../../../tests/support/manual-runtime.ts'
 import { SocketPauseState } from '../../src/connections/listener/socket-pause-state.ts'
 import { RequestTimeBudget } from '../../src/connections/request-time-budget.ts'
 import { Scheduler, TaskPriority, type TaskSteps } from '../../src/runtime/scheduler.ts'

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
+import { ManualClock, ManualTimers } from '../../../../tests/support/manual-runtime.ts'
 import { HeartbeatTimer } from '../../src/ensemble/heartbeat-timer.ts'
 
 test('a gap of more than three heartbeat intervals counts as a process pause', () => {

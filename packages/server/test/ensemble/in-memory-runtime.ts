@@ -1,6 +1,6 @@
 // A deterministic in-memory network, timers and clock for several servers. Events happen only in `settle` and `advance`.
 
-import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
+import { ManualTime } from '../../../../tests/support/manual-time.ts'
 import type {
   ConnectionAttempt,
   ConnectionHandler,

@@ -4,11 +4,6 @@ import { DatabaseRestorer, SeededRandom } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { firstSnapshot } from '../../../cli/src/init/first-snapshot.ts'
-import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
-import { configFromProperties } from '../../src/config/load-config.ts'
-import { parseLaunchArguments } from '../../src/config/system-properties.ts'
-import { createRequest } from '../requests/virtual-server.ts'
 import {
   allContents,
   copyFiles,
@@ -17,7 +12,12 @@ import {
   type FilesByName,
   filesOf,
   swapDirectory,
-} from './directory-changes.ts'
+} from '../../../../tests/support/directory-changes.ts'
+import { RecordingLogger } from '../../../../tests/support/recording-logger.ts'
+import { firstSnapshot } from '../../../cli/src/init/first-snapshot.ts'
+import { configFromProperties } from '../../src/config/load-config.ts'
+import { parseLaunchArguments } from '../../src/config/system-properties.ts'
+import { createRequest } from '../requests/virtual-server.ts'
 import { type Settings, StandaloneFixture } from './standalone-fixture.ts'
 
 const DATA = '/data/version-2'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
+import { RecordingLogger } from '../../../../tests/support/recording-logger.ts'
 import { BackgroundTaskMonitor } from '../../src/runtime/background-task-monitor.ts'
 
 test('a job counts as failed until it succeeds, and only changes are logged', () => {

@@ -1,6 +1,6 @@
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
-import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
+import { ManualTime } from '../../../../tests/support/manual-time.ts'
 import { RateLimitedWarnings } from '../../src/runtime/rate-limited-warnings.ts'
 
 function makeWarnings(): { warnings: RateLimitedWarnings; time: ManualTime; lines: string[] } {

@@ -1,6 +1,6 @@
 import { YIELD_TO_EVENT_LOOP } from '@tskeeper/core'
 import { expect, test, vi } from 'vitest'
-import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
+import { ManualClock, ManualTimers } from '../../../../tests/support/manual-runtime.ts'
 import { ActionQueue, DEFAULT_SCHEDULER_LIMITS, Scheduler, TaskPriority, type TaskSteps } from '../../src/runtime/scheduler.ts'
 
 const { HIGH, NORMAL, LOW } = TaskPriority

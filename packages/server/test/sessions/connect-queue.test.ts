@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
+import { ManualClock, ManualTimers } from '../../../../tests/support/manual-runtime.ts'
 import { type ClientConnection, ConnectionState } from '../../src/connections/listener/client-connection.ts'
 import { Scheduler } from '../../src/runtime/scheduler.ts'
 import { ConnectQueue } from '../../src/sessions/connect-queue.ts'

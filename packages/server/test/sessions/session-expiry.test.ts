@@ -1,6 +1,6 @@
 import { SessionTracker } from '@tskeeper/core'
 import { expect, onTestFinished, test } from 'vitest'
-import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
+import { ManualClock, ManualTimers } from '../../../../tests/support/manual-runtime.ts'
 import type { ClientConnection } from '../../src/connections/listener/client-connection.ts'
 import { SessionExpiry } from '../../src/sessions/session-expiry.ts'
 import { existsRequest, VirtualServer } from '../requests/virtual-server.ts'

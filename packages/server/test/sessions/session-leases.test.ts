@@ -1,6 +1,6 @@
 import { SessionIdleTimes, SessionTracker } from '@tskeeper/core'
 import { expect, test, vi } from 'vitest'
-import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
+import { ManualClock, ManualTimers } from '../../../../tests/support/manual-runtime.ts'
 import { LEADERLESS_LEASE_GRANTOR, SessionLeases } from '../../src/sessions/session-leases.ts'
 
 test('a member without a leader and without clients accumulates no renewals', () => {

@@ -1,9 +1,9 @@
 import { CreateMode } from '@tskeeper/protocol/server'
 import fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
+import { ManualClock, ManualTimers } from '../../../../tests/support/manual-runtime.ts'
+import { RecordingLogger } from '../../../../tests/support/recording-logger.ts'
 import { PreparerFixture } from '../../../core/test/txn/preparer-fixture.ts'
-import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
-import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
 import { DEFAULT_SCHEDULER_LIMITS, Scheduler } from '../../src/runtime/scheduler.ts'
 import { ContainerReaper } from '../../src/writes/container-reaper.ts'
 

@@ -1,6 +1,6 @@
 import { ByteReader, ErrorCode, Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
+import { ManualClock } from '../../../../tests/support/manual-runtime.ts'
 import type { ClientConnection } from '../../src/connections/listener/client-connection.ts'
 import { RequestCursor } from '../../src/connections/listener/request-cursor.ts'
 import type { CommitStage } from '../../src/writes/commit-stage.ts'

@@ -1,6 +1,6 @@
 import { ByteWriter, Op, txnTimeMs } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
+import { ManualClock } from '../../../../tests/support/manual-runtime.ts'
 import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
 import type { Summary } from '../../src/telemetry/metrics/summary.ts'
 import { LearnerLatencyMetrics } from '../../src/writes/learner-latency-metrics.ts'

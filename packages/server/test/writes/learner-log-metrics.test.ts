@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
+import { ManualClock } from '../../../../tests/support/manual-runtime.ts'
 import { LogMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
 import { LearnerLogMetrics } from '../../src/writes/learner-log-metrics.ts'
 

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
-import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
-import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
+import { ManualClock } from '../../../../tests/support/manual-runtime.ts'
+import { RecordingLogger } from '../../../../tests/support/recording-logger.ts'
 import type { MemoryReading } from '../../src/runtime/process-memory.ts'
 import { PrepMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
 import { MemoryGuard, memoryReserveOf } from '../../src/writes/memory-guard.ts'

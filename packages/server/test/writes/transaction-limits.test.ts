@@ -1,7 +1,7 @@
 import { Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
-import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
+import { ManualClock } from '../../../../tests/support/manual-runtime.ts'
+import { RecordingLogger } from '../../../../tests/support/recording-logger.ts'
 import { OversizedTxnWarnings } from '../../src/writes/transaction-limits.ts'
 
 test('refused requests are logged at once, and then no more than once in ten seconds', () => {

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
+import { create, RawClient } from '../../../../tests/simulated/raw-client.ts'
+import { createVirtualServers } from '../../../../tests/simulated/virtual-servers.ts'
 import { ServerNode } from '../../src/world/server-node.ts'
 import { VirtualNetwork } from '../../src/world/virtual-network.ts'
 import { World } from '../../src/world/world.ts'
-import { create, RawClient } from '../raw-client.ts'
-import { createVirtualServers } from '../virtual-servers.ts'
 
 test('restoring a configuration fails on a failing disk, and succeeds once the disk works again', () => {
   const world = new World(1)

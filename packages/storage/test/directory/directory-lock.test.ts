@@ -1,6 +1,6 @@
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
-import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
+import { RecordingLogger } from '../../../../tests/support/recording-logger.ts'
 import { lockDirectories } from '../../src/directory/directory-lock.ts'
 import type { FileLock } from '../../src/disk/disk.ts'
 import { MemoryDisk } from '../../src/disk/memory-disk.ts'

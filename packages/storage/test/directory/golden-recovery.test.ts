@@ -4,7 +4,7 @@
 import { Database, DatabaseRestorer } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
+import { ManualClock } from '../../../../tests/support/manual-runtime.ts'
 import { locateDirectories } from '../../src/directory/data-directories.ts'
 import { type RecoveryResult, recover } from '../../src/directory/recovery.ts'
 import type { MemoryDisk } from '../../src/disk/memory-disk.ts'

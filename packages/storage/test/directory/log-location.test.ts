@@ -1,6 +1,6 @@
 import type { Random } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
-import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
+import { RecordingLogger } from '../../../../tests/support/recording-logger.ts'
 import { openDirectories, prepareDirectories } from '../../src/directory/data-directories.ts'
 import { checkLogLocation } from '../../src/directory/log-location.ts'
 import { checkForMisplacedData } from '../../src/directory/misplaced-data.ts'

@@ -1,7 +1,7 @@
 import { DecodeError } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
-import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
+import { ManualClock } from '../../../../tests/support/manual-runtime.ts'
+import { RecordingLogger } from '../../../../tests/support/recording-logger.ts'
 import { locateDirectories, openDirectories } from '../../src/directory/data-directories.ts'
 import {
   type RecoveryOptions,

@@ -1,6 +1,6 @@
 import { epochStart, SeededRandom, silentLogger } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
+import { ManualClock } from '../../../../tests/support/manual-runtime.ts'
 import { locateDirectories } from '../../src/directory/data-directories.ts'
 import { finishHistorySwitch, type HistoryStore } from '../../src/directory/quarantine/history-switch.ts'
 import { listQuarantineFolders } from '../../src/directory/quarantine/quarantine-folder.ts'

@@ -3,7 +3,7 @@
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { ByteWriter } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
+import { RecordingLogger } from '../../../../tests/support/recording-logger.ts'
 import { lastLoggedZxid } from '../../src/directory/txn-log-truncate.ts'
 import type { Disk } from '../../src/disk/disk.ts'
 import { NodeDisk } from '../../src/disk/node-disk.ts'

@@ -2,7 +2,7 @@
 
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { ByteWriter } from '@tskeeper/protocol/server'
-import { FixedRandom, ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
+import { FixedRandom, ManualClock, ManualTimers } from '../../../../tests/support/manual-runtime.ts'
 import { MemoryDisk } from '../../src/disk/memory-disk.ts'
 import { TxnLog, type TxnLogOptions } from '../../src/log/txn-log.ts'
 import { beginEntry, endEntry } from '../../src/log/txn-log-entry.ts'

@@ -1,7 +1,7 @@
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { ByteWriter, DecodeError } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
+import { RecordingLogger } from '../../../../tests/support/recording-logger.ts'
 import type { MemoryDisk } from '../../src/disk/memory-disk.ts'
 import { CorruptLogError } from '../../src/log/corrupt-log-error.ts'
 import { readTxnLogs } from '../../src/log/txn-log-reader.ts'

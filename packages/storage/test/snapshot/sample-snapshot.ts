@@ -3,7 +3,7 @@
 import type { SnapshotAclList, SnapshotDigest, SnapshotSession, SnapshotSource, SnapshotTarget } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { type ByteReader, ByteWriter, readStatPersisted, type StatPersisted, writeStatPersisted } from '@tskeeper/protocol/server'
-import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
+import { ManualClock } from '../../../../tests/support/manual-runtime.ts'
 import type { Disk } from '../../src/disk/disk.ts'
 import type { StoredFile } from '../../src/disk/file-names.ts'
 import type { SnapshotFormat } from '../../src/snapshot/snapshot-format.ts'

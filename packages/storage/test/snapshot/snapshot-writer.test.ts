@@ -1,6 +1,6 @@
 import { gunzipSync } from 'node:zlib'
 import { expect, test } from 'vitest'
-import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
+import { RecordingLogger } from '../../../../tests/support/recording-logger.ts'
 import { NodeDisk } from '../../src/disk/node-disk.ts'
 import { writeSnapshotNow } from '../../src/snapshot/snapshot-writer.ts'
 import { DIRECTORY, emptyDisk } from '../log/sample-log.ts'

@@ -29,7 +29,7 @@ export interface StreamBinding {
 
 /**
  * The major versions of Node on which the tests run. A check of the handles' shape cannot detect a change of their behaviour, so
- * add a version here only together with the lists in .github/workflows/ci.yml and tests/suites/table.ts.
+ * add a version here only together with the lists in .github/workflows/ci.yml and tests/tools/suites/table.ts.
  */
 export const TESTED_NODE_MAJORS: readonly number[] = [20, 22, 24, 26]
 

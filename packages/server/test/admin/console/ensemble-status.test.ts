@@ -1,7 +1,7 @@
 import { parseMembershipText } from '@tskeeper/core'
 import { utf8Bytes } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { ManualTimers } from '../../../../protocol/test/basics/manual-runtime.ts'
+import { ManualTimers } from '../../../../../tests/support/manual-runtime.ts'
 import { collectEnsembleStatus } from '../../../src/admin/console/ensemble-status.ts'
 import { NoAnswerError } from '../../../src/admin/console/tcp-request.ts'
 import type { ConnectionHandler, ConnectOptions, Network, NetworkConnection } from '../../../src/runtime/network.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualClock, ManualTimers } from '../../../../protocol/test/basics/manual-runtime.ts'
+import { ManualClock, ManualTimers } from '../../../../../tests/support/manual-runtime.ts'
 import type { Overview } from '../../../src/admin/console/api.ts'
 import { LiveMetricsFeed } from '../../../src/admin/console/live-metrics-feed.ts'
 import { MetricSeries } from '../../../src/telemetry/metrics/metric-series.ts'

@@ -1,6 +1,6 @@
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../../protocol/test/basics/manual-runtime.ts'
+import { ManualClock } from '../../../../../tests/support/manual-runtime.ts'
 import { SIGN_OUTS_FILE, SignOuts } from '../../../src/admin/console/sign-outs.ts'
 
 const HOUR_MS = 3_600_000

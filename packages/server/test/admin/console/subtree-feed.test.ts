@@ -11,7 +11,7 @@ import {
   Xid,
 } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { ManualTime } from '../../../../protocol/test/basics/manual-time.ts'
+import { ManualTime } from '../../../../../tests/support/manual-time.ts'
 import { streamSubtreeChanges } from '../../../src/admin/console/subtree-feed.ts'
 import { type NetworkConnection, noopConnectionHandler } from '../../../src/runtime/network.ts'
 import { SampleTree } from './sample-tree.ts'

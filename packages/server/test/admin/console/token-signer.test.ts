@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../../protocol/test/basics/manual-runtime.ts'
+import { ManualClock } from '../../../../../tests/support/manual-runtime.ts'
 import { TokenSigner } from '../../../src/admin/console/token-signer.ts'
 import { nodeRuntime } from '../../../src/runtime/node/node-runtime.ts'
 

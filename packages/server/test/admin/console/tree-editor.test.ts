@@ -1,6 +1,6 @@
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { expect, test, vi } from 'vitest'
-import { ManualTime } from '../../../../protocol/test/basics/manual-time.ts'
+import { ManualTime } from '../../../../../tests/support/manual-time.ts'
 import { TreeEditor } from '../../../src/admin/console/tree-editor.ts'
 import { SampleTree } from './sample-tree.ts'
 

@@ -2,8 +2,8 @@
 
 import { EphemeralChecksums, type Steps } from '@tskeeper/core'
 import { Perm } from '@tskeeper/protocol/server'
+import { RecordingLogger } from '../../../../../tests/support/recording-logger.ts'
 import { PreparerFixture } from '../../../../core/test/txn/preparer-fixture.ts'
-import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
 import type { BackupControl, OpenSnapshotFile, RestoreTargetInfo } from '../../../src/admin/backup-control.ts'
 import type { AdminContext } from '../../../src/admin/http/admin-context.ts'
 import { Router, type RouteTable } from '../../../src/admin/http/router.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../../protocol/test/basics/manual-runtime.ts'
+import { ManualClock } from '../../../../../tests/support/manual-runtime.ts'
 import { COMMAND_ACCESS_RULES } from '../../../src/admin/http/commands.ts'
 import { ACCESS_RULES, HttpAuthorizer } from '../../../src/admin/http/http-authorizer.ts'
 import type { HttpRequest } from '../../../src/runtime/http.ts'

@@ -1,7 +1,7 @@
 import { ByteWriter, type ElectionAddress, writeElectionHandshake } from '@tskeeper/protocol/server'
 import type { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { expect, test } from 'vitest'
-import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
+import { RecordingLogger } from '../../../../../tests/support/recording-logger.ts'
 import { ElectionLinks } from '../../../src/ensemble/election/election-links.ts'
 import { ElectionListener } from '../../../src/ensemble/election/election-listener.ts'
 import type { NetworkConnection } from '../../../src/runtime/network.ts'

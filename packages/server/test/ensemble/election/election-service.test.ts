@@ -9,7 +9,7 @@ import {
 } from '@tskeeper/core'
 import { ByteWriter, PeerState, writeElectionHandshake } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
+import { RecordingLogger } from '../../../../../tests/support/recording-logger.ts'
 import { type ElectionEvents, ElectionService, type ElectionSettings } from '../../../src/ensemble/election/election-service.ts'
 import { noopConnectionHandler } from '../../../src/runtime/network.ts'
 import { InMemoryRuntime } from '../in-memory-runtime.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
+import { RecordingLogger } from '../../../../../tests/support/recording-logger.ts'
 import { DnsCachingNetwork } from '../../../src/ensemble/link/dns-caching-network.ts'
 import { type LookUp, type Network, noopConnectionHandler } from '../../../src/runtime/network.ts'
 import { nodeRuntime } from '../../../src/runtime/node/node-runtime.ts'

@@ -1,6 +1,6 @@
 import { ByteWriter, QuorumPacketType, writeBarePacket, writeDataPacket } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../../protocol/test/basics/manual-runtime.ts'
+import { ManualClock } from '../../../../../tests/support/manual-runtime.ts'
 import { AckLatencySampler, LinkPacketCounters } from '../../../src/ensemble/link/link-metrics.ts'
 import { Summary } from '../../../src/telemetry/metrics/summary.ts'
 

@@ -1,10 +1,10 @@
 import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import golden from '../../../../../tests/support/golden/tls/trust-cases.json' with { type: 'json' }
 import { readCertificateFields } from '../../../src/runtime/certificates/certificate-fields.ts'
 import { CertificateTrust } from '../../../src/runtime/certificates/certificate-trust.ts'
 import { RevocationLists } from '../../../src/runtime/certificates/revocation-lists.ts'
-import golden from '../../security/tls/golden/trust-cases.json' with { type: 'json' }
 
 const certificates: Readonly<Record<string, string>> = golden.certificates
 const pemOf = (name: string): string => certificates[name] ?? ''
@@ -17,7 +17,8 @@ test.each(golden.cases)('$title: the result matches that of Java', ({ shown, tru
 })
 
 test('a certificate is rejected if it is revoked, or if the revocation list of its CA is missing or expired', () => {
-  const read = (name: string): string => readFileSync(new URL(`../../security/tls/golden/${name}.pem`, import.meta.url), 'utf8')
+  const read = (name: string): string =>
+    readFileSync(new URL(`../../../../../tests/support/golden/tls/${name}.pem`, import.meta.url), 'utf8')
   const list = /-----BEGIN X509 CRL-----[^]+/.exec(read('authority-with-crl'))?.[0] ?? ''
   const accepts = (name: string, trusted: string, nowMs = NOW_MS): boolean =>
     new CertificateTrust([read(trusted)], [list]).accepts([new X509Certificate(read(name))], 'client', nowMs)

@@ -5,7 +5,9 @@ import { verifyPeerHostname } from '../../../src/runtime/node/peer-hostname.ts'
 
 const ADDRESS = '127.0.0.7'
 const NAME = 'elsewhere.example'
-const certificate = new X509Certificate(readFileSync(new URL('../../security/tls/golden/elsewhere.pem', import.meta.url)))
+const certificate = new X509Certificate(
+  readFileSync(new URL('../../../../../tests/support/golden/tls/elsewhere.pem', import.meta.url)),
+)
 
 afterEach(() => vi.restoreAllMocks())
 
@@ -40,7 +42,9 @@ test('a name from a reverse lookup does not count if it belongs to another addre
 test("the subject's name does not count if the certificate lists other addresses", async () => {
   resolver({ system: NAME })
   const checkHost = vi.spyOn(X509Certificate.prototype, 'checkHost')
-  const withAddress = new X509Certificate(readFileSync(new URL('../../security/tls/golden/server.pem', import.meta.url)))
+  const withAddress = new X509Certificate(
+    readFileSync(new URL('../../../../../tests/support/golden/tls/server.pem', import.meta.url)),
+  )
   await expect(verifyPeerHostname(withAddress, { host: null, address: ADDRESS }, { areNamesLookedUp: true })).rejects.toThrow(
     `not for ${ADDRESS}, ${NAME}`,
   )

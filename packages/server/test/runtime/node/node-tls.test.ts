@@ -5,16 +5,17 @@ import { connect as connectTls, createServer as createTlsServer, getCiphers, typ
 import { fileURLToPath } from 'node:url'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import trustCases from '../../../../../tests/support/golden/tls/trust-cases.json' with { type: 'json' }
 import type { ConnectionHandler, DescriptorCeiling, Listener, Network, NetworkConnection } from '../../../src/runtime/network.ts'
 import { NodeSecureNetwork } from '../../../src/runtime/node/node-tls.ts'
 import { secureContextOptions } from '../../../src/runtime/node/tls-acceptor.ts'
 import type { HandshakeGate, TlsOptions } from '../../../src/runtime/tls.ts'
 import { loadTlsOptions } from '../../../src/security/tls/key-material.ts'
 import { configWith } from '../../security/auth/settings.ts'
-import trustCases from '../../security/tls/golden/trust-cases.json' with { type: 'json' }
 
 const LOOPBACK = '127.0.0.1'
-const golden = (name: string): string => fileURLToPath(new URL(`../../security/tls/golden/${name}`, import.meta.url))
+const golden = (name: string): string =>
+  fileURLToPath(new URL(`../../../../../tests/support/golden/tls/${name}`, import.meta.url))
 
 function options(name: string, more: Record<string, string> = {}): TlsOptions {
   const lines = { 'ssl.keyStore.location': golden(`${name}.pem`), 'ssl.trustStore.location': golden('authority.pem'), ...more }

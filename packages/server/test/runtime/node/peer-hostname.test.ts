@@ -3,13 +3,13 @@
 import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
+import { RecordingLogger } from '../../../../../tests/support/recording-logger.ts'
 import { DnsCachingNetwork } from '../../../src/ensemble/link/dns-caching-network.ts'
 import type { ListenOptions, LookUp, MemberHosts, Network } from '../../../src/runtime/network.ts'
 import { verifyPeerHostname } from '../../../src/runtime/node/peer-hostname.ts'
 import { InMemoryRuntime } from '../../ensemble/in-memory-runtime.ts'
 
-const PEMS = JSON.parse(readFileSync(new URL('../../security/tls/golden/hostnames.json', import.meta.url), 'utf8'))
+const PEMS = JSON.parse(readFileSync(new URL('../../../../../tests/support/golden/tls/hostnames.json', import.meta.url), 'utf8'))
 const [ZK1, ZK2] = ['zk1.members.test', 'zk2.members.test']
 const [PEER, OTHER] = ['192.0.2.1', '192.0.2.2']
 const BLAMED = /^the certificate is for /

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { NIGHTLY_JOBS } from '../../../../../tests/suites/table.ts'
+import { NIGHTLY_JOBS } from '../../../../../tests/tools/suites/table.ts'
 import { supportsNativeHandles, TESTED_NODE_MAJORS } from '../../../src/runtime/node/stream-binding.ts'
 
 test.each([

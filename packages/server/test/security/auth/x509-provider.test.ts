@@ -7,7 +7,7 @@ import { Authentication } from '../../../src/security/auth/authentication.ts'
 import { SecurityMetrics } from '../../../src/telemetry/metrics/server-metrics.ts'
 import { configWith } from './settings.ts'
 
-const file = readFileSync(new URL('../tls/golden/client.pem', import.meta.url), 'utf8')
+const file = readFileSync(new URL('../../../../../tests/support/golden/tls/client.pem', import.meta.url), 'utf8')
 const certificate = new X509Certificate(file.slice(file.indexOf('-----BEGIN CERTIFICATE'))).raw
 const NAME = 'CN=alice,OU=Ops,O=Example\\, Inc.,C=DE'
 

@@ -1,8 +1,8 @@
-// The server's use of Kerberos, with a fake library. `tests/kerberos` uses the real one.
+// The server's use of Kerberos, with a fake library. `tests/compat/kerberos` uses the real one.
 
 import { describe, expect, test } from 'vitest'
+import { RecordingLogger } from '../../../../../tests/support/recording-logger.ts'
 import type { Kerberos } from '../../../../kerberos/src/index.ts'
-import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
 import type { SaslSettings } from '../../../src/config/sasl-settings.ts'
 import { AuthenticatedNetwork } from '../../../src/ensemble/link/authenticated-network.ts'
 import { noopConnectionHandler } from '../../../src/runtime/network.ts'

@@ -3,7 +3,7 @@
 import { DigestMd5Server, QUORUM_SERVICE } from '@tskeeper/protocol/sasl'
 import { ByteWriter, type ElectionAddress } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
+import { RecordingLogger } from '../../../../../tests/support/recording-logger.ts'
 import { ElectionLinks } from '../../../src/ensemble/election/election-links.ts'
 import { ElectionListener } from '../../../src/ensemble/election/election-listener.ts'
 import { AuthenticatedNetwork } from '../../../src/ensemble/link/authenticated-network.ts'

@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../../protocol/test/basics/manual-runtime.ts'
-import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
+import { ManualClock } from '../../../../../tests/support/manual-runtime.ts'
+import { RecordingLogger } from '../../../../../tests/support/recording-logger.ts'
 import type { TlsOptions } from '../../../src/runtime/tls.ts'
 import { CertificateExpiryMonitor } from '../../../src/security/tls/certificate-expiry-monitor.ts'
 import { loadTlsOptions } from '../../../src/security/tls/key-material.ts'
@@ -11,7 +11,8 @@ import { SecurityMetrics } from '../../../src/telemetry/metrics/server-metrics.t
 import { configWith } from '../auth/settings.ts'
 
 const DAY_MS = 86_400_000
-const golden = (name: string): string => fileURLToPath(new URL(`golden/${name}`, import.meta.url))
+const golden = (name: string): string =>
+  fileURLToPath(new URL(`../../../../../tests/support/golden/tls/${name}`, import.meta.url))
 const { clientTls: settings } = configWith({
   'ssl.keyStore.location': golden('server.pem'),
   'ssl.trustStore.location': golden('authority.pem'),

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { expect, test } from 'vitest'
-import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
+import { RecordingLogger } from '../../../../../tests/support/recording-logger.ts'
 import type { TimerHandle, Timers } from '../../../src/runtime/runtime.ts'
 import type { TlsOptions } from '../../../src/runtime/tls.ts'
 import { CertificateReloader } from '../../../src/security/tls/certificate-reloader.ts'
@@ -21,7 +21,8 @@ class OneTimer implements Timers {
 
 test('changed files are used if they are valid, and cause a warning otherwise', () => {
   const disk = new MemoryDisk()
-  const golden = (name: string): Uint8Array => readFileSync(new URL(`golden/${name}`, import.meta.url))
+  const golden = (name: string): Uint8Array =>
+    readFileSync(new URL(`../../../../../tests/support/golden/tls/${name}`, import.meta.url))
   disk.writeFile('/key.pem', golden('server.pem'))
   const renewed: TlsOptions[] = []
   const timers = new OneTimer()

@@ -8,7 +8,8 @@ import type { TlsOptions } from '../../../src/runtime/tls.ts'
 import { loadTlsOptions } from '../../../src/security/tls/key-material.ts'
 import { configWith } from '../auth/settings.ts'
 
-const golden = (name: string): string => fileURLToPath(new URL(`golden/${name}`, import.meta.url))
+const golden = (name: string): string =>
+  fileURLToPath(new URL(`../../../../../tests/support/golden/tls/${name}`, import.meta.url))
 const PASSWORD = 'storepass'
 
 /** Loads the TLS options for these settings, whose names omit the prefix `ssl.`. */

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { expect, test } from 'vitest'
-import { FixedRandom, ManualClock } from '../../../../protocol/test/basics/manual-runtime.ts'
-import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
+import { FixedRandom, ManualClock } from '../../../../../tests/support/manual-runtime.ts'
+import { RecordingLogger } from '../../../../../tests/support/recording-logger.ts'
 import type { PeerTlsSettings } from '../../../src/config/tls-settings.ts'
 import type { ConnectOptions, ListenOptions, Network } from '../../../src/runtime/network.ts'
 import type { Runtime, TimerHandle } from '../../../src/runtime/runtime.ts'
@@ -11,7 +11,8 @@ import { PeerTls } from '../../../src/security/tls/peer-tls.ts'
 import { ServerMetrics } from '../../../src/telemetry/metrics/server-metrics.ts'
 import { configWith } from '../auth/settings.ts'
 
-const golden = (name: string): Uint8Array => readFileSync(new URL(`golden/${name}`, import.meta.url))
+const golden = (name: string): Uint8Array =>
+  readFileSync(new URL(`../../../../../tests/support/golden/tls/${name}`, import.meta.url))
 
 /** A fake runtime that records which network is used, and whose single timer the test fires by hand. */
 class NotedWorld {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../../protocol/test/basics/manual-runtime.ts'
+import { ManualClock } from '../../../../../tests/support/manual-runtime.ts'
 import { METRIC_SAMPLE_INTERVAL_MS, MetricSeries } from '../../../src/telemetry/metrics/metric-series.ts'
 import { HistoryField } from '../../../src/telemetry/metrics/series-fields.ts'
 import { ServerMetrics } from '../../../src/telemetry/metrics/server-metrics.ts'

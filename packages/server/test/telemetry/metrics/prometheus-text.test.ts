@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
+import { type ParsedFamily, parsePrometheus } from '../../../../../tests/support/prometheus-parser.ts'
 import type { ProcessReadings } from '../../../src/runtime/node/process-readings.ts'
 import { METRICS } from '../../../src/telemetry/metrics/metric-table.ts'
 import { PROMETHEUS_CONTENT_TYPE, prometheusText } from '../../../src/telemetry/metrics/prometheus-text.ts'
 import { ServerMetrics } from '../../../src/telemetry/metrics/server-metrics.ts'
 import { FakeReadings } from './fake-readings.ts'
-import { type ParsedFamily, parsePrometheus } from './prometheus-parser.ts'
 import { recordTraffic } from './record-traffic.ts'
 
 const fakeProcess: ProcessReadings = {

@@ -1,6 +1,6 @@
 import { Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../../protocol/test/basics/manual-runtime.ts'
+import { ManualClock } from '../../../../../tests/support/manual-runtime.ts'
 import { SlowRequestCollector } from '../../../src/telemetry/tracing/slow-requests.ts'
 
 function slowRequests(pathDepth = 1): SlowRequestCollector {

@@ -1,6 +1,6 @@
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../../protocol/test/basics/manual-runtime.ts'
+import { ManualClock } from '../../../../../tests/support/manual-runtime.ts'
 import { type DataDirectories, locateDirectories } from '../../../src/directory/data-directories.ts'
 import { finishHistorySwitch, type HistoryStore, setHistoryAside } from '../../../src/directory/quarantine/history-switch.ts'
 import { listQuarantineFolders } from '../../../src/directory/quarantine/quarantine-folder.ts'

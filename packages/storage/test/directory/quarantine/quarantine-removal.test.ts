@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../../protocol/test/basics/manual-runtime.ts'
-import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
+import { ManualClock } from '../../../../../tests/support/manual-runtime.ts'
+import { RecordingLogger } from '../../../../../tests/support/recording-logger.ts'
 import { locateDirectories } from '../../../src/directory/data-directories.ts'
 import { type HistoryStore, switchHistory } from '../../../src/directory/quarantine/history-switch.ts'
 import { listQuarantineFolders } from '../../../src/directory/quarantine/quarantine-folder.ts'

@@ -1,0 +1,231 @@
+// Compiles the code in the documentation as part of a strict project, and runs the examples for programmers.
+
+import { execFile } from 'node:child_process'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { join, posix, sep } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { format, promisify } from 'node:util'
+import { runInThisContext } from 'node:vm'
+import * as client from '@tskeeper/client'
+import * as recipes from '@tskeeper/recipes'
+import { startServer } from '@tskeeper/testing'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { codeBlocks } from '../../support/documented-file.ts'
+
+const run = promisify(execFile)
+const root = fileURLToPath(new URL('../../../', import.meta.url))
+const compiler = join(createRequire(import.meta.url).resolve('typescript/package.json'), '../bin/tsc')
+
+const inFolder = (folder: string, isRecursive = false): string[] =>
+  readdirSync(join(root, folder), { recursive: isRecursive, encoding: 'utf8' }).map((name) =>
+    posix.join(folder, ...name.split(sep)),
+  )
+
+const PAGES = [
+  ...inFolder('.'),
+  ...['docs', 'examples', 'conf'].flatMap((folder) => inFolder(folder, true)),
+  ...inFolder('packages').map((folder) => `${folder}/README.md`),
+].filter((path) => path.endsWith('.md') && existsSync(join(root, path)))
+
+/**
+ * Names that the code of a page uses without declaring them, because the text has introduced them or because they belong to the
+ * reader's program.
+ */
+const GIVEN = `
+declare const zk: import('@tskeeper/client').ZooKeeper
+declare const ensemble: Awaited<ReturnType<typeof import('@tskeeper/testing').startEnsemble>>
+declare const settings: object, changed: object, shutdown: AbortSignal, job: string, next: string, line: string
+declare const { clock: myClock, timers: myTimers }: import('@tskeeper/client').ClientRuntime
+declare function work(client: import('@tskeeper/client').ZooKeeper): Promise<void>
+declare function runNextJob(options: { readonly signal: AbortSignal }): Promise<void>
+declare function writeReport(report: { readonly token: bigint; readonly signal: AbortSignal }): Promise<void>
+declare function startMyService(options: { readonly zookeeper: string }): Promise<{ isHealthy(): Promise<boolean> }>
+declare const request: object, files: readonly { readonly name: string }[]
+declare function asLimits(value: unknown): { perSecond: number }
+declare function apply(limits: { perSecond: number } | undefined): void
+declare function call(address: string | null, port: number | null): Promise<void>
+declare function computeStep(): Promise<void>
+declare function consume(shard: string, options: { readonly signal: AbortSignal }): Promise<void>
+declare function draw(workers: object): void
+declare function load(file: { readonly name: string }): Promise<void>
+declare function migrate(): Promise<void>
+declare function sendMail(to: string, options: { readonly signal: AbortSignal }): Promise<void>
+declare function print(data: Uint8Array): Promise<void>
+declare function schedule(signal: AbortSignal, token: bigint): Promise<void>
+declare module 'croner' {
+  export class Cron {
+    constructor(pattern: string, options: { timezone: string })
+    nextRun(after: Date): Date | null
+  }
+}
+declare const test: (name: string, body: () => Promise<void>) => void
+declare const expect: (value: unknown) => { toBe(expected: unknown): void }
+`
+
+/** Names that a page imports only once. */
+function imported(module: string, names: readonly string[]): string {
+  return names.map((name) => `declare const ${name}: typeof import('${module}').${name}`).join('\n')
+}
+
+const CONFIGURATION = {
+  extends: join(root, 'tsconfig.base.json'),
+  compilerOptions: {
+    composite: false,
+    declaration: false,
+    isolatedDeclarations: false,
+    noEmit: true,
+    noUnusedLocals: false,
+  },
+  include: ['*.ts'],
+}
+
+/** The last block of each entry of the reference is a declaration, which the compiler itself has written. */
+const DECLARATION = /^```ts\n(?:(?!^```)[\s\S])*^```\n(?=\n##|(?![\s\S]))/gm
+
+/** The pieces of code on a page, each as a module. Those of the guide, after its tutorial, are one program. */
+function modulesOf(page: string): string[] {
+  const text = readFileSync(join(root, page), 'utf8')
+  const pieces = codeBlocks(page.startsWith('docs/api/') ? text.replace(DECLARATION, '') : text, 'ts|typescript')
+  return page === 'docs/using/guide.md' ? [pieces[0] ?? '', pieces.slice(1).join('\n')] : pieces
+}
+
+/** Makes a directory within the repository, where imports find the packages. */
+function makeDirectory(): string {
+  const directory = mkdtempSync(fileURLToPath(new URL('.documented-', import.meta.url)))
+  // Other tests read all files that Git does not ignore, and would stumble over files that disappear.
+  writeFileSync(join(directory, '.gitignore'), '*')
+  return directory
+}
+
+/** Returns the compiler's messages about the files of a directory. */
+async function complaintsAbout(directory: string): Promise<string> {
+  try {
+    await run(process.execPath, [compiler, '-p', directory])
+    return ''
+  } catch (error) {
+    return String((error as { readonly stdout?: unknown }).stdout ?? error)
+  }
+}
+
+test('every TypeScript block of the manual compiles in a strict project', async () => {
+  const directory = makeDirectory()
+  try {
+    writeFileSync(join(directory, 'tsconfig.json'), JSON.stringify(CONFIGURATION))
+    const imports = [imported('@tskeeper/client', Object.keys(client)), imported('@tskeeper/recipes', Object.keys(recipes))]
+    writeFileSync(join(directory, 'given.d.ts'), [GIVEN, ...imports].join('\n'))
+    const withCode = PAGES.filter((page) => modulesOf(page).length > 0)
+    expect(withCode).toEqual(
+      expect.arrayContaining(['README.md', 'docs/operating/tls.md', 'docs/api/recipes/locks.md', 'packages/client/README.md']),
+    )
+    for (const page of withCode) {
+      modulesOf(page).forEach((code, index) => {
+        writeFileSync(join(directory, `${page.replaceAll('/', '_')}-${index}.ts`), `${code}\nexport {}\n`)
+      })
+    }
+    expect(await complaintsAbout(directory)).toBe('')
+  } finally {
+    rmSync(directory, { recursive: true, force: true })
+  }
+}, 120_000)
+
+/** Runs an example as a module, with the server in place of `localhost:2181`. Returns the lines that it prints. */
+async function printedBy(code: string, connectString: string, onLine?: () => unknown): Promise<string[]> {
+  const directory = makeDirectory()
+  const lines: string[] = []
+  const log = vi.spyOn(console, 'log').mockImplementation((...values) => {
+    lines.push(format(...values).trim())
+    onLine?.()
+  })
+  try {
+    const file = join(directory, 'example.ts')
+    const adapted = code.replaceAll("from 'tskeeper/", "from '@tskeeper/").replaceAll('localhost:2181', connectString)
+    writeFileSync(file, `${adapted}\nexport {}\n`)
+    await import(file)
+    return lines
+  } finally {
+    log.mockRestore()
+    rmSync(directory, { recursive: true, force: true })
+  }
+}
+
+test("the guide's program prints the same when it runs a second time", async () => {
+  await using server = await startServer()
+  const [, program = ''] = modulesOf('docs/using/guide.md')
+  const lines = ['connected: connected', 'the last value: 30', 'locked: true', 'somebody was faster', 'still alive: false']
+  expect(await printedBy(program, server.connectString)).toEqual(lines)
+  expect(await printedBy(program, server.connectString)).toEqual(lines)
+})
+
+/** Examples that need a KDC or a package that the repository lacks, and test files, which the release suite runs. */
+const ONLY_COMPILED = /from '(?:@tskeeper\/kerberos|croner|vitest)'/
+
+test.for<[string, unknown[]]>([
+  ['client.md', ['hello', '{"workers":6}']],
+  [
+    'recipes.md',
+    [
+      expect.stringMatching(/^I hold the lock, with token \d+$/),
+      'report',
+      'job',
+      'shard',
+      'shard',
+      'shard',
+      'mail to ann@example.com',
+      '1',
+      'waiting',
+      'sales true',
+      [
+        'queue_jobs{queue="/rebuilds",state="waiting"} 0',
+        'queue_jobs{queue="/rebuilds",state="running"} 0',
+        'queue_jobs{queue="/rebuilds",state="delayed"} 1',
+        'queue_jobs{queue="/rebuilds",state="failed"} 0',
+        'queue_oldest_waiting_seconds{queue="/rebuilds"} 0',
+      ].join('\n'),
+      '100',
+      'true',
+      'step',
+      '8',
+      'call 10.0.0.7:8080',
+    ],
+  ],
+  ['testing.md', ['paid']],
+])('the examples of %s run in their order', { timeout: 60_000 }, async ([page, expected]) => {
+  await using server = await startServer()
+  await using zk = await client.connect(server.connectString)
+  let stop = new AbortController()
+  let shards = 0
+  // An example that runs until its shutdown is stopped when it has done some work.
+  const did = (work: string): void => {
+    console.log(work)
+    stop.abort()
+  }
+  const given = {
+    ...client,
+    ...recipes,
+    zk,
+    writeReport: () => did('report'),
+    runNextJob: () => did('job'),
+    computeStep: async () => did('step'),
+    consume: () => (++shards < 3 ? console.log('shard') : did('shard')),
+    sendMail: (to: string) => did(`mail to ${to}`),
+    call: (address: string, port: number) => did(`call ${address}:${port}`),
+  }
+  for (const [name, value] of Object.entries(given)) vi.stubGlobal(name, value)
+  onTestFinished(() => void vi.unstubAllGlobals())
+
+  const lines: string[] = []
+  for (const code of modulesOf(`docs/using/${page}`).filter((each) => !ONLY_COMPILED.test(each))) {
+    stop = new AbortController()
+    vi.stubGlobal('shutdown', stop.signal)
+    lines.push(...(await printedBy(code, server.connectString, () => code.includes('for await') && stop.abort())))
+  }
+  expect(lines).toEqual(expected)
+})
+
+test('the example of the option auth logs in', async () => {
+  const [, example] = /^\| `auth` \|.*?`(.+)` \|$/m.exec(readFileSync(join(root, 'docs/using/client.md'), 'utf8')) ?? []
+  await using server = await startServer()
+  await using zk = await client.connect(server.connectString, { auth: runInThisContext(`(${example})`) })
+  expect(await zk.whoAmI()).toContainEqual({ scheme: 'digest', id: 'user' })
+})

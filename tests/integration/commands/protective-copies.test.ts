@@ -1,0 +1,165 @@
+// Without options, `cp`, `mv`, `export` and `import` open nothing and lose nothing.
+
+import { chmodSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { ZooKeeper } from '@tskeeper/client'
+import { formatAcl } from '@tskeeper/protocol'
+import { expect, test } from 'vitest'
+import { ServerFixture } from '../server-fixture.ts'
+import { ShellStage } from '../shell-stage.ts'
+
+async function start(lines: readonly string[], properties = {}) {
+  const server = await ServerFixture.start({ extendedTypesEnabled: true, ...properties })
+  const address = `127.0.0.1:${server.port}`
+  const client = await new ZooKeeper(address).connect()
+  const shell = await ShellStage.connect(address, { workingDirectory: server.directory })
+  for (const line of lines) expect((await shell.enter(line)).exitCode, line).toBe(0)
+  return {
+    client,
+    shell,
+    file: (name: string) => join(server.directory, name),
+    aclOf: async (path: string) => (await client.getAcl(path)).acl.map(formatAcl).join(),
+    async [Symbol.asyncDispose]() {
+      await Promise.all([client.close(), shell[Symbol.asyncDispose]()])
+      await server.close()
+    },
+  }
+}
+
+// The test's clients are at 127.0.0.1, so they may do everything under each of these ACLs.
+const OPEN = 'world:anyone:cdrwa'
+const CLOSED = 'ip:127.0.0.1:cdrwa'
+const SHARED = `${CLOSED},ip:192.0.2.1:r`
+
+test('the ACL of a copy follows from the source, the target and the option', async () => {
+  await using stage = await start([])
+  const { shell, aclOf } = stage
+  /** The target is null if it is missing, and the result is null for a refusal. */
+  const table = [
+    [CLOSED, null, '', CLOSED],
+    [CLOSED, null, '-noacl', OPEN],
+    [CLOSED, OPEN, '', CLOSED],
+    [OPEN, CLOSED, '', CLOSED],
+    [OPEN, CLOSED, '-a', OPEN],
+    [SHARED, CLOSED, '', CLOSED],
+    [CLOSED, SHARED, '', null],
+    [CLOSED, SHARED, '-a', CLOSED],
+    [CLOSED, SHARED, '-noacl', SHARED],
+  ] as const
+  for (const [index, [source, target, option, result]] of table.entries()) {
+    for (const line of [`create /${index} new ${source}`, `export /${index} file`]) await shell.enter(line)
+    for (const [name, from] of Object.entries({ 'cp -c': `/${index}`, import: 'file' })) {
+      const to = `/${name[0]}${index}`
+      if (target !== null) await shell.enter(`create ${to} old ${target}`)
+      const line = `${name} -f ${option} ${from} ${to}`
+      const { err } = await shell.enter(line)
+      expect([err, await aclOf(to), await shell.ask(`get ${to}`)], line).toEqual(
+        result === null ? [expect.stringMatching(/Add -a .* or -noacl/), target, 'old\n'] : ['', result, 'new\n'],
+      )
+    }
+  }
+})
+
+test.each(['cp -r -c /from', 'mv /from', 'import file'])('%s opens no node in a subtree that inherits ACLs', async (command) => {
+  const readable = 'world:anyone:ra'
+  const source = ['create -p /from/part/open/deep', `setAcl /from/part ${readable}`, 'export /from file']
+  await using stage = await start([`create /app '' ${CLOSED}`, ...source], { 'acl.inherit': '/app' })
+  expect(await stage.shell.enter(`${command} /app/to`)).toMatchObject({
+    exitCode: 0,
+    err: expect.stringContaining('stay closed'),
+  })
+  const acls = await Promise.all(['', '/part', '/part/open', '/part/open/deep'].map((path) => stage.aclOf(`/app/to${path}`)))
+  expect(acls).toEqual([CLOSED, readable, readable, readable])
+})
+
+test('a user without admin is told how to copy without the ACLs', async () => {
+  await using stage = await start(['create /a x digest:owner:hash:cdrwa,world:anyone:r'])
+  for (const [name, rest] of Object.entries({ cp: '/a /b', export: '/a file', mv: '/a /c' })) {
+    expect(await stage.shell.enter(`${name} ${rest}`)).toMatchObject({ exitCode: 1, err: expect.stringContaining('With -noacl') })
+    expect(await stage.shell.enter(`${name} -noacl ${rest}`)).toMatchObject({ exitCode: 0, err: '' })
+  }
+})
+
+test('export replaces only an export or an empty file', async () => {
+  await using stage = await start(['create /a x'])
+  const others = ['TSKEEPER_AUTH=digest admin:pw\n', '{"path":"/index.html","status":200}\n', 'ZKSN\0\xff\xfe', '[]']
+  for (const text of [...others, '', '{"path":"/","data":"old"}\n']) {
+    writeFileSync(stage.file('file'), text, 'latin1')
+    const { err } = await stage.shell.enter('export /a file')
+    expect([err, readFileSync(stage.file('file'), 'latin1')]).toEqual(
+      others.includes(text) ? [expect.stringContaining('is no export'), text] : ['', expect.stringContaining('"data":"x"')],
+    )
+  }
+})
+
+test('repeated exports keep the last good one after a loss, and a bounded number of others', async () => {
+  await using stage = await start(['create -p /app/a precious', 'create /app/b precious', 'create /app/c 1', 'export /app file'])
+  const { shell } = stage
+  const kept = (): string[] =>
+    readdirSync(stage.file('.'))
+      .filter((name) => name.startsWith('file.'))
+      .map((name) => readFileSync(stage.file(name), 'utf8'))
+  for (const line of ['set /app/a changed', 'delete /app/c', 'export /app file']) await shell.enter(line)
+  expect(kept()).toEqual([])
+  const good = readFileSync(stage.file('file'), 'utf8')
+  for (const line of ['deleteall /app', 'create -p /app/a', 'create /app/b']) await shell.enter(line)
+  expect(await shell.enter('export /app file')).toMatchObject({ exitCode: 0, err: expect.stringContaining('2 of its 3 nodes') })
+  for (let round = 0; round < 6; round++)
+    for (const line of [`create -p /other${round}/n${round}`, `export /other${round} file`])
+      expect((await shell.enter(line)).exitCode).toBe(0)
+  expect(kept()).toContain(good)
+  expect(kept()).toHaveLength(4)
+})
+
+test.runIf(process.platform !== 'win32').each([
+  ['/open', 0o644],
+  ['/closed', 0o600],
+  ['-noacl /closed', 0o600],
+])('export %s over a file that everybody may read', async (source, mode) => {
+  await using stage = await start(['create /open', 'create /closed', 'create /closed/key x ip:127.0.0.1:cdrwa'])
+  writeFileSync(stage.file('file'), '')
+  chmodSync(stage.file('file'), 0o644)
+  await stage.shell.ask(`export ${source} file`)
+  expect(statSync(stage.file('file')).mode & 0o777).toBe(mode)
+})
+
+test('cp -c does not call a copy without its children equal', async () => {
+  await using stage = await start(['create -p /a/child x'])
+  expect(await stage.shell.enter('cp -c /a /b')).toMatchObject({ exitCode: 1, err: expect.stringContaining('Add -r') })
+  expect(await stage.client.exists('/b')).toBeNull()
+})
+
+test('mv keeps containers, TTLs and quotas', async () => {
+  const nodes = ['create /a', 'create -c /a/box', 'create /a/box/child', 'create -t 1h /a/brief', 'setquota -N 7 /a/box']
+  await using stage = await start(nodes)
+  const { client, shell } = stage
+  expect(await shell.ask('mv /a /b')).toBe('Moved 4 nodes\n')
+  const modeOf = (path: string) => Promise.all([client.isContainer(path), client.getTtlMs(path)])
+  expect(await Promise.all(['/b', '/b/box', '/b/brief'].map(modeOf))).toEqual([
+    [false, null],
+    [true, null],
+    [false, 3_600_000],
+  ])
+  const quota = JSON.parse(await shell.ask('listquota /b/box --json'))
+  expect(quota).toMatchObject({ limits: { countHardLimit: 7 }, usage: { count: 2 } })
+  expect(await client.children('/zookeeper/quota')).toEqual(['b'])
+})
+
+test('mv changes nothing if a quota cannot move', async () => {
+  await using stage = await start(['create /a', 'create /b', 'setquota -n 5 /a', 'setquota -n 9 /b'])
+  expect((await stage.shell.enter('mv /a /b/a')).err).toMatch(/quotas cannot be nested\n.*remove that with delquota\n/)
+  expect([await stage.client.children('/b'), await stage.shell.ask('ls /a')]).toEqual([[], '[]\n'])
+})
+
+test('cp -f raises the counter of a node that never had a child', async () => {
+  await using stage = await start(['create /a', 'create /a/gone', 'delete /a/gone', 'create /b', 'cp -f /a /b'])
+  expect(await stage.client.create('/b/n-', '', { mode: 'persistent-sequential' })).toBe('/b/n-0000000001')
+})
+
+test('an ACL with a malformed entry changes nothing', async () => {
+  await using stage = await start(['create /a'])
+  for (const acl of ['world:anyone:r,ip:127.0.0.1:CDRWA', 'world:anyone:r,owner'])
+    for (const line of ['setAcl /a', 'setAcl -R /a', 'create /b x'])
+      expect((await stage.shell.enter(`${line} ${acl}`)).exitCode).toBe(1)
+  expect([await stage.aclOf('/a'), await stage.client.exists('/b')]).toEqual([OPEN, null])
+})

@@ -1,0 +1,587 @@
+// Tests how `revert` spares queues, pauses, schedules and counters, and what it says when it reverts them.
+
+import { execFileSync } from 'node:child_process'
+import { join } from 'node:path'
+import { CREATOR_ALL_ACL, connect, type ZooKeeper } from '@tskeeper/client'
+import { SeededRandom } from '@tskeeper/core'
+import { hexText } from '@tskeeper/protocol/basics'
+import { jobIdOf } from '@tskeeper/protocol/recipe-state'
+import { AtomicCounter, DelayQueue, FifoQueue, PriorityQueue } from '@tskeeper/recipes'
+import { expect, test, vi } from 'vitest'
+import { runCommand } from '../../../packages/cli/src/run-command.ts'
+import { readLiveSubtree } from '../../../packages/cli/src/subtree/node-record.ts'
+import { FakeEnvironment } from '../../support/fake-environment.ts'
+import { ADMIN } from '../admin-properties.ts'
+import { ServerFixture } from '../server-fixture.ts'
+
+/** A server sends the jobs of the past only on demand, while a data directory has them all. */
+async function start(properties = {}, source: '--admin' | '--data' = '--admin') {
+  const server = await ServerFixture.start({ ...ADMIN, ...properties })
+  const address = `127.0.0.1:${server.port}`
+  const zk = await connect(address, { auth: [{ scheme: 'digest', auth: 'app:secret' }] })
+  await zk.create('/app/config', 'good', { withParents: true })
+  const run = async (args: readonly string[], chroot = '') => {
+    const environment = new FakeEnvironment({ TSKEEPER_SERVER: address + chroot })
+    const code = await runCommand(args, environment)
+    const { stdout: out, stderr: error } = environment
+    const effects = [...(out + error).matchAll(/^This revert (.*)\.$/gm)].map(([, text]) => text)
+    return { code, out, error, effects, advice: /too, add (--include .*)$/m.exec(out)?.[1] }
+  }
+  return {
+    zk,
+    run,
+    address,
+    data: join(server.directory, 'data'),
+    /** Returns the present moment, and then spoils the setting. */
+    mistake: async (): Promise<string> => hexText((await zk.set('/app/config', 'bad')).mzxid - 1n),
+    argsOf: (path: string, to: string, ...more: string[]) => {
+      return [
+        'revert',
+        path,
+        '--to',
+        to,
+        source,
+        source === '--admin' ? server.adminUrl : join(server.directory, 'data'),
+        '--yes',
+        ...more,
+      ]
+    },
+    async [Symbol.asyncDispose]() {
+      await zk.close()
+      await server[Symbol.asyncDispose]()
+    },
+  }
+}
+
+/** The arguments that a shell passes for printed options. */
+function wordsOf(options = ''): string[] {
+  return execFileSync('sh', ['-c', `printf '%s\\n' ${options}`], { encoding: 'utf8' })
+    .trimEnd()
+    .split('\n')
+}
+
+async function jobsOf(zk: ZooKeeper, queue: string): Promise<string[]> {
+  return [...(await readLiveSubtree(zk, queue, {})).keys()].filter((path) => path.includes('/entries/'))
+}
+
+function record(timeMs: number): string {
+  return JSON.stringify({ timeMs, nextMs: timeMs + 1000 })
+}
+
+test('the plan says what happens to the jobs of each kind of queue', async () => {
+  await using stage = await start()
+  const { zk } = stage
+  const [mails, urgent, later] = [
+    new FifoQueue(zk, '/app/mails'),
+    new PriorityQueue(zk, '/app/failed'),
+    new DelayQueue(zk, '/app/eu/later'),
+  ]
+  for (const job of 'abcdefg') await mails.put(job)
+  for (const _ of 'ab') await (await mails.take()).fail()
+  const to = await stage.mistake()
+  const [discarded, requeued] = await mails.failures()
+  await discarded?.discard()
+  for (const _ of 'cd') await (await mails.take()).acknowledge()
+  await (await mails.take()).fail()
+  await (await mails.take()).retry({ delayMs: 3_600_000 })
+  await requeued?.requeue()
+  await mails.put('new')
+  for (const priority of [1, 2, 3, 4]) await urgent.put('job', { priority })
+  await (await urgent.take()).fail()
+  await urgent.take()
+  await later.put('job', { delayMs: 3_600_000 })
+  await zk.create('/app/kazoo/entry-100-', '', { mode: 'persistent-sequential', withParents: true })
+  const { code, effects } = await stage.run(stage.argsOf('/app', to, '--json', '--include', '/app'))
+  expect([code, ...effects]).toEqual([
+    0,
+    'deletes 1 delayed job of /app/eu/later',
+    'deletes 2 waiting, 1 running and 1 failed jobs of /app/failed',
+    'deletes 1 waiting job of /app/kazoo',
+    'deletes 1 waiting job of /app/mails, brings back 1 failed one that had been discarded or rerun, brings back 2 finished or cancelled ones, ' +
+      'moves 1 requeued one back to failed, requeues 1 failed one, and resets the attempts of 1 retried one',
+  ])
+})
+
+test('the numbers of deleted and returning jobs are those of the revert, whatever the jobs went through', async () => {
+  await using stage = await start()
+  const random = new SeededRandom(1)
+  for (let round = 0; round < 4; round++) {
+    const queue = new FifoQueue(stage.zk, `/app/queue-${round}`)
+    const work = async (): Promise<void> => {
+      for (let step = 0; step < 25; step++) {
+        const choice = Math.floor(random.next() * 8)
+        if (choice < 3) await queue.put('job')
+        else if (choice === 3) await (await queue.poll())?.acknowledge()
+        else if (choice === 4) await (await queue.poll())?.fail()
+        else if (choice === 5) await (await queue.poll())?.retry({ delayMs: 0 })
+        else await (await queue.failures())[0]?.[choice === 6 ? 'requeue' : 'discard']()
+      }
+    }
+    await work()
+    const to = await stage.mistake()
+    await work()
+    const before = (await jobsOf(stage.zk, queue.path)).map(jobIdOf)
+    const text = (await stage.run(stage.argsOf(queue.path, to))).effects.join()
+    const after = (await jobsOf(stage.zk, queue.path)).map(jobIdOf)
+    const sum = (pattern: RegExp): number => [...text.matchAll(pattern)].reduce((all, [, count]) => all + Number(count), 0)
+    expect([sum(/(?:deletes|,| and) (\d+)/g), sum(/brings back (\d+)/g)]).toEqual([
+      before.filter((id) => !after.includes(id)).length,
+      after.filter((id) => !before.includes(id)).length,
+    ])
+  }
+})
+
+test('a revert of the parent changes no job, whatever the jobs went through', async () => {
+  await using stage = await start()
+  const { zk } = stage
+  const random = new SeededRandom(2)
+  const queues = [new FifoQueue(zk, '/app/mails'), new FifoQueue(zk, '/app/eu/failed'), new FifoQueue(zk, '/app/config')]
+  const work = async (): Promise<void> => {
+    for (let step = 0; step < 20; step++) {
+      const [queue, choice] = [queues[Math.floor(random.next() * 3)], Math.floor(random.next() * 9)]
+      if (choice < 3) await queue?.put('job')
+      else if (choice === 3) await (await queue?.poll())?.acknowledge()
+      else if (choice === 4) await (await queue?.poll())?.fail()
+      else if (choice === 5) await (await queue?.poll())?.retry({ delayMs: 0 })
+      else if (choice === 6)
+        await queue?.cancel(
+          (await jobsOf(zk, queue.path).catch(() => [])).find((path) => path.startsWith(`${queue.path}/entries/`)) ?? null,
+        )
+      else await (await queue?.failures())?.[0]?.[choice === 7 ? 'requeue' : 'discard']()
+    }
+  }
+  for (let round = 0; round < 4; round++) {
+    const to = await stage.mistake()
+    await work()
+    await zk.create('/app/mails/setting', '', { withParents: true })
+    const jobs = await jobsOf(zk, '/app')
+    expect(await stage.run(stage.argsOf('/app', to))).toMatchObject({ code: 0, effects: [], error: '' })
+    expect([(await zk.get('/app/config')).text(), await zk.exists('/app/mails/setting')]).toEqual(['good', null])
+    expect(await jobsOf(zk, '/app')).toEqual(jobs)
+  }
+})
+
+test.each(['receipts', 'entries', 'failed', 'queue-1700000000'])(
+  'a queue called %s does not make its parent a queue',
+  async (name) => {
+    await using stage = await start()
+    const to = await stage.mistake()
+    await new FifoQueue(stage.zk, `/app/config/${name}`).put('job')
+    await stage.run(stage.argsOf('/app/config', to))
+    expect([
+      (await stage.zk.get('/app/config')).text(),
+      (await jobsOf(stage.zk, '/app')).some((path) => path.includes('-entry-')),
+    ]).toEqual(['good', true])
+  },
+)
+
+test('pauses, schedules and counters keep their state but not a wrong ACL, and a plain number is reverted', async () => {
+  await using stage = await start()
+  const { zk } = stage
+  const count = async (path: string): Promise<void> => {
+    await using counter = new AtomicCounter(zk, path)
+    await counter.increment()
+  }
+  await count('/app/numbers')
+  await zk.create('/app/limit', '5')
+  await zk.create('/app/hourly/record', record(0), { withParents: true })
+  const to = await stage.mistake()
+  for (const path of ['/app/numbers', '/app/new/numbers']) await count(path)
+  await zk.setAcl('/app/numbers', [{ scheme: 'world', id: 'anyone', perms: 19 }])
+  await Promise.all([zk.set('/app/limit', '6'), zk.set('/app/hourly/record', record(5000))])
+  await zk.create('/app/mails/_tskeeper_paused', '', { withParents: true })
+  const { code, out } = await stage.run(stage.argsOf('/app', to, '--json'))
+  expect([code, ...JSON.parse(out).leftOut.map(({ kind, path }: Record<string, string>) => `${kind} ${path}`)]).toEqual([
+    0,
+    'schedule /app/hourly',
+    'queue /app/mails',
+    'counter /app/new/numbers',
+    'counter /app/numbers',
+  ])
+  const paths = ['limit', 'numbers', 'new/numbers', 'hourly/record', 'mails/_tskeeper_paused']
+  const texts = await Promise.all(paths.map(async (path) => (await zk.get(`/app/${path}`)).text()))
+  expect(texts).toEqual(['5', '2', '1', record(5000), ''])
+  expect((await zk.getAcl('/app/numbers')).acl).toMatchObject([{ perms: 31 }])
+})
+
+test('deleted recipes come back without repeating work, and a drained queue stays away', async () => {
+  await using stage = await start({ 'znode.container.checkIntervalMs': 50 })
+  const { zk } = stage
+  // A container could vanish in the middle of its recursive delete.
+  await zk.create('/app/lost')
+  const worker = await connect(stage.address)
+  const [lost, drained] = [new FifoQueue(worker, '/app/lost'), new FifoQueue(worker, '/app/drained')]
+  const counter = new AtomicCounter(worker, '/app/numbers')
+  for (const queue of [lost, lost, drained]) await queue.put('job')
+  await counter.add(2n)
+  await zk.create('/app/hourly/record', record(0), { withParents: true })
+  const to = await stage.mistake()
+  for (const queue of [lost, drained]) await (await queue.take()).acknowledge()
+  await Promise.all([counter.add(5n), zk.set('/app/hourly/record', record(5000))])
+  await worker.close()
+  await vi.waitFor(async () => expect(await zk.exists('/app/drained')).toBeNull(), 30_000)
+  const jobs = await jobsOf(zk, '/app')
+  for (const name of ['lost', 'numbers', 'hourly']) await zk.delete(`/app/${name}`, { recursive: true })
+  expect((await stage.run(stage.argsOf('/app', to))).effects).toEqual([
+    expect.stringContaining('brings back the schedule /app/hourly'),
+    'brings back 1 deleted job of /app/lost',
+    'brings back the counter /app/numbers at 7',
+  ])
+  expect([await jobsOf(zk, '/app'), await zk.exists('/app/drained')]).toEqual([jobs, null])
+  expect((await zk.get('/app/hourly/record')).text()).toBe(record(5000))
+})
+
+test('why and the plan tell of a queue that was deleted and created again', async () => {
+  await using stage = await start()
+  await using operator = await connect(stage.address, { auth: [{ scheme: 'digest', auth: 'operator:secret' }] })
+  const queue = new FifoQueue(stage.zk, '/app/mails')
+  for (const job of 'ab') await queue.put(job)
+  const to = await stage.mistake()
+  await operator.delete('/app/mails', { recursive: true })
+  await queue.put('new')
+  const why = async (): Promise<string> => (await stage.run(['why', '/app/mails', '--data', stage.data])).out
+  await vi.waitFor(async () => expect(await why()).toMatch(/^An earlier node .* deleted .* \(digest:operator\)/m), 30_000)
+  expect((await stage.run(stage.argsOf('/app/mails', to))).effects).toEqual([
+    'deletes 1 waiting job of /app/mails, and brings back 2 deleted ones',
+  ])
+})
+
+async function payloadsOf(zk: ZooKeeper, queue: string): Promise<string[]> {
+  const nodes = [...(await readLiveSubtree(zk, queue, {}))].filter(([path]) => /entry-[\d-]+$/.test(path))
+  return nodes.map(([, { data }]) => Buffer.from(data ?? []).toString()).sort()
+}
+
+test.each([
+  ['is gone', []],
+  ['was created again', ['d']],
+])('no job or number is lost for good from a subtree that was deleted and %s', async (_, newJobs) => {
+  await using stage = await start()
+  const { zk } = stage
+  const [queue, counter] = [new FifoQueue(zk, '/app/mails'), new AtomicCounter(zk, '/app/numbers')]
+  for (const job of ['finished', 'failed', 'b']) await queue.put(job)
+  const running = await queue.take()
+  await (await queue.take()).fail()
+  const to = await stage.mistake()
+  await running.acknowledge()
+  await queue.put('c')
+  await counter.add(2n)
+  await zk.delete('/app', { recursive: true })
+  for (const job of newJobs) await queue.put(job)
+  const { code, out } = await stage.run(stage.argsOf('/app', to))
+  expect([code, await payloadsOf(zk, '/app')]).toEqual([0, ['b', ...newJobs, 'failed']])
+  expect(/^Jobs, counters .* do not return: (.*)$/m.exec(out)?.[1]?.split(', ').sort()).toEqual(['/app/mails', '/app/numbers'])
+  await stage.run(stage.argsOf('/app', /revert with --to (\w+)/.exec(out)?.[1] ?? ''))
+  expect((await stage.run(stage.argsOf('/app', to))).out).not.toContain('were deleted')
+  expect(await payloadsOf(zk, '/app')).toEqual(['b', 'c', ...newJobs, 'failed'])
+  expect([(await zk.get('/app/config')).text(), await counter.increment()]).toEqual(['good', 3n])
+})
+
+test.each(['/app/jobs', '/app/jobs/entries'])(
+  'deleted jobs in %s take the name of no new job, now or later',
+  async (directory) => {
+    await using stage = await start()
+    const { zk } = stage
+    const put = (job: string) => zk.create(`${directory}/entry-100-`, job, { mode: 'persistent-sequential', withParents: true })
+    for (const job of 'abcd') await put(job)
+    const to = await stage.mistake()
+    await zk.delete('/app/jobs', { recursive: true })
+    await put('new')
+    await put('finished')
+    const claim = '/app/jobs/taken/entry-100-0000000001'
+    await zk.create(claim, '', { withParents: true })
+    await zk.transaction().delete(claim).delete(`${directory}/entry-100-0000000001`).commit()
+    const { out } = await stage.run(stage.argsOf('/app', to))
+    expect(/^Deleted jobs that do not return.*: (.*)$/m.exec(out)?.[1]).toBe(`${directory}/entry-100-0000000000`)
+    await put('next')
+    expect(await payloadsOf(zk, directory)).toEqual(['b', 'c', 'd', 'new', 'next'])
+  },
+)
+
+/** A producer and a worker of one kind of queue at /app/jobs. `finish` returns the payload of a job that it has run. */
+const LIBRARIES: Readonly<
+  Record<string, (zk: ZooKeeper) => { put(job: string): Promise<unknown>; finish(): Promise<string | null> }>
+> = {
+  ours: (zk) => ({
+    put: (job) => new FifoQueue(zk, '/app/jobs').put(job, { deduplicationKey: job }),
+    async finish() {
+      const entry = await new FifoQueue(zk, '/app/jobs').poll()
+      await entry?.acknowledge()
+      return entry && Buffer.from(entry.data).toString()
+    },
+  }),
+  kazoo: (zk) => ({
+    put: (job) => zk.create('/app/jobs/entry-100-', job, { mode: 'persistent-sequential', withParents: true }),
+    async finish() {
+      const [name] = (await zk.children('/app/jobs')).sort()
+      if (name === undefined) return null
+      const job = (await zk.get(`/app/jobs/${name}`)).text()
+      await zk.delete(`/app/jobs/${name}`)
+      return job
+    },
+  }),
+}
+
+test.each(Object.keys(LIBRARIES).flatMap((library) => ['at once', 'node by node'].map((way) => [library, way] as const)))(
+  "each job of a queue of %s that is deleted %s runs once, if one follows the plan's advice and repeats the reverts",
+  async (library, way) => {
+    for (const finishedCount of [0, 1, 4]) {
+      await using stage = await start({}, finishedCount === 1 ? '--data' : '--admin')
+      await using worker = await connect(stage.address)
+      const queue = (LIBRARIES[library] as (typeof LIBRARIES)[string])(worker)
+      const ran: string[] = []
+      const work = async (count = Number.POSITIVE_INFINITY): Promise<void> => {
+        for (let left = count, job: string | null; left > 0 && (job = await queue.finish()) !== null; left--) ran.push(job)
+      }
+      for (const job of 'abc') await queue.put(job)
+      const to = await stage.mistake()
+      await queue.put('n')
+      await work(finishedCount)
+      if (way === 'at once') await stage.run(['shell', 'deleteall', '/app/jobs'])
+      else await stage.zk.delete('/app/jobs', { recursive: true })
+      const advised = async (): Promise<string | undefined> =>
+        /revert with --to (\w+)/.exec((await stage.run(stage.argsOf('/app', to))).out)?.[1]
+      const later = await advised()
+      expect(later === undefined).toBe(finishedCount === 4)
+      for (const moment of [later ?? to, to, later ?? to]) {
+        await work()
+        await stage.run(stage.argsOf('/app', moment))
+      }
+      await work()
+      expect([ran.sort().join(''), await advised()]).toEqual(['abcn', undefined])
+    }
+  },
+)
+
+test.each(['--discard all', '--discard ID', '--requeue all', '--empty', '--cancel ID', '--run-now ID'])(
+  'no job returns that has run or was removed on purpose after queue %s',
+  async (action) => {
+    await using stage = await start()
+    const queue = new DelayQueue(stage.zk, '/app/mails')
+    const isFailed = /discard|requeue/.test(action)
+    const ids: string[] = []
+    for (const job of 'abc') ids.push(jobIdOf((await queue.put(job, { delayMs: isFailed ? 0 : 3_600_000 })) ?? ''))
+    if (isFailed) await (await queue.take()).fail({ reason: 'before' })
+    const to = await stage.mistake()
+    if (isFailed) for (const _ of 'bc') await (await queue.take()).fail({ reason: 'after' })
+    const [option = '', value] = action.split(' ')
+    const words = value === 'ID' ? ids.flatMap((id) => [option, id]) : action.split(' ')
+    expect((await stage.run(['queue', '/app/mails', ...words, '--yes'])).code).toBe(0)
+    if (/requeue|run-now/.test(action)) {
+      await (await queue.take()).release()
+      const taken = [await queue.take(), await queue.take(), await queue.take()]
+      await Promise.all(taken.map((job) => job.acknowledge()))
+    }
+    const { code, out, effects } = await stage.run(stage.argsOf('/app', to))
+    expect([code, effects, await jobsOf(stage.zk, '/app/mails')]).toEqual([0, [], []])
+    expect(out).not.toMatch(/may have run|were deleted/)
+  },
+)
+
+test.each([
+  ['exists', 4, []],
+  ['was deleted', 1, ['brings back 3 deleted jobs of /app/jobs that may have run']],
+])('the plan counts the jobs without claims whose ending is unknown, if their queue %s', async (state, leftCount, returned) => {
+  await using stage = await start()
+  await using other = await connect(stage.address)
+  const paths = [0, 1, 2, 3, 4].map((number) => `/app/jobs/entry-100-000000000${number}`)
+  for (const path of paths.slice(0, state === 'exists' ? 5 : 4)) await stage.zk.create(path, 'job', { withParents: true })
+  const to = await stage.mistake()
+  // A worker takes one job, and a `deleteall` is interrupted after its first batch.
+  await other.delete(paths[0] ?? '')
+  await other.multi(paths.slice(1, 3).map((path) => ({ type: 'delete', path })))
+  await stage.zk.delete(paths[3] ?? '')
+  if (state !== 'exists') await stage.zk.delete('/app/jobs')
+  const { out, effects } = await stage.run(stage.argsOf('/app', to))
+  expect(effects).toEqual(returned)
+  expect(out).toMatch(new RegExp(`^Left out ${leftCount} jobs? that may have run or been deleted, in: /app/jobs$`, 'm'))
+  expect(await stage.zk.children('/app/jobs')).toHaveLength(state === 'exists' ? 1 : 3)
+  const again = await stage.run(stage.argsOf('/app', to, ...wordsOf(/newer ones, add (.*)$/m.exec(out)?.[1])))
+  expect(again.out).not.toContain('Left out')
+  expect(await stage.zk.children('/app/jobs')).toHaveLength(state === 'exists' ? 5 : 4)
+})
+
+test.each([
+  ['waits', false, ['a', 'b']],
+  ['has finished', true, ['b']],
+])('a deleted job does not return if one with its key %s', async (_, isFinished, jobs) => {
+  await using stage = await start()
+  const queue = new FifoQueue(stage.zk, '/app/mails')
+  for (const job of 'ab') await queue.put(job, { deduplicationKey: job })
+  const to = await stage.mistake()
+  await stage.zk.delete('/app/mails', { recursive: true })
+  await queue.put('a', { deduplicationKey: 'a' })
+  await new FifoQueue(stage.zk, '/app/other').put('b', { deduplicationKey: 'b' })
+  if (isFinished) await (await queue.take()).acknowledge()
+  expect((await stage.run(stage.argsOf('/app', to))).out).toContain('with their keys do not return to: /app/mails\n')
+  expect(await payloadsOf(stage.zk, '/app/mails')).toEqual(jobs)
+})
+
+test('the jobs of a moved queue do not return, but those with an earlier copy do', async () => {
+  await using stage = await start()
+  {
+    await using producer = await connect(stage.address)
+    for (const job of 'ab') for (const name of ['moved', 'lost']) await new FifoQueue(producer, `/app/${name}`).put(job)
+  }
+  await stage.run(['shell', 'cp', '-r', '-c', '/app/lost', '/app/copy'])
+  const to = await stage.mistake()
+  expect((await stage.run(['shell', 'mv', '/app/moved', '/app/new'])).code).toBe(0)
+  await (await new FifoQueue(stage.zk, '/app/new').take()).acknowledge()
+  await stage.zk.delete('/app/lost', { recursive: true })
+  const { out, effects } = await stage.run(stage.argsOf('/app', to))
+  expect(out).toContain('do not return to: /app/moved\n')
+  expect([effects, await payloadsOf(stage.zk, '/app/new')]).toEqual([['brings back 2 deleted jobs of /app/lost'], ['b']])
+})
+
+test.each(['entry-100-', 'queue-', 'qn-'])("another library's new job called %s stays", async (prefix) => {
+  await using stage = await start()
+  const to = await stage.mistake()
+  await stage.zk.create(`/app/jobs/${prefix}`, 'new', { mode: 'persistent-sequential', withParents: true })
+  expect((await stage.run(stage.argsOf('/app', to))).out).toMatch(/^Queues not rolled back.*: \/app\/jobs$/m)
+  expect(await stage.zk.children('/app/jobs')).toEqual([`${prefix}0000000000`])
+})
+
+test.each(['--admin', '--data'] as const)(
+  "with %s, a job's wrong ACL is reverted, and a node with a job's name may hold settings",
+  async (source) => {
+    await using stage = await start({}, source)
+    const { zk } = stage
+    const job = (await new FifoQueue(zk, '/app/mails').put('job')) ?? ''
+    await zk.create('/app/queue-0000000001/limit', 'good', { withParents: true })
+    const to = await stage.mistake()
+    await zk.setAcl(job, [{ scheme: 'world', id: 'anyone', perms: 19 }])
+    await zk.set('/app/queue-0000000001/limit', 'bad')
+    await zk.create('/app/queue-0000000002/limit', 'new', { withParents: true })
+    expect((await stage.run(stage.argsOf('/app', to))).code).toBe(0)
+    expect([(await zk.getAcl(job)).acl, (await zk.get(job)).text()]).toMatchObject([[{ perms: 31 }], 'job'])
+    expect([(await zk.get('/app/queue-0000000001/limit')).text(), await zk.exists('/app/queue-0000000002')]).toEqual([
+      'good',
+      null,
+    ])
+  },
+)
+
+test('the plan names the --except that spares plain sequential nodes', async () => {
+  await using stage = await start()
+  const work = async (): Promise<string> => {
+    const to = await stage.mistake()
+    await stage.zk.create('/app/jobs/job-', 'new', { mode: 'persistent-sequential', withParents: true })
+    return to
+  }
+  const { out } = await stage.run(stage.argsOf('/app', await work()))
+  const advice = /^If they are jobs, add (.*)$/m.exec(out)?.[1]
+  expect((await stage.run(stage.argsOf('/app', await work(), ...wordsOf(advice)))).code).toBe(0)
+  expect([await stage.zk.children('/app/jobs'), (await stage.zk.get('/app/config')).text()]).toEqual([['job-0000000000'], 'good'])
+})
+
+test('the plan is short with 200 queues, whether it leaves them out or not', async () => {
+  await using stage = await start()
+  const queues = Array.from({ length: 200 }, (_, index) => new FifoQueue(stage.zk, `/app/queue-${index}`))
+  const to = await stage.mistake()
+  await Promise.all(queues.map((queue) => queue.put('job')))
+  expect((await stage.run(stage.argsOf('/app', to))).out.length).toBeLessThan(1500)
+  const { out } = await stage.run(stage.argsOf('/app', to, '--include', '/app'))
+  expect(out).toContain('Jobs that it deletes in all: 200.')
+  expect(out.length).toBeLessThan(4000)
+})
+
+test("a revert changes a queue's limits only if it names the queue, and knows a job whose delay was ended", async () => {
+  await using stage = await start()
+  const [mails, idle] = [new DelayQueue(stage.zk, '/app/mails'), new FifoQueue(stage.zk, '/app/idle')]
+  const path = await mails.put('job', { delayMs: 3_600_000 })
+  await mails.setLimits({ runningMax: 1 })
+  const to = await stage.mistake()
+  for (const queue of [mails, idle]) await queue.setLimits({ runningMax: 2 })
+  await mails.runNow(path)
+  const { leftOut } = JSON.parse((await stage.run(stage.argsOf('/app', to, '--json'))).out)
+  expect([leftOut, await mails.limits(), await idle.limits()]).toMatchObject([
+    [{ path: '/app/idle' }, { path: '/app/mails' }],
+    { runningMax: 2 },
+    { runningMax: 2 },
+  ])
+  const { effects } = await stage.run(stage.argsOf('/app', to, '--include', '/app'))
+  expect(effects.slice(0, 2)).toEqual(['removes the limits of the queue /app/idle', 'changes the limits of the queue /app/mails'])
+  expect(effects.join()).not.toContain('deletes')
+  expect([await mails.limits(), await mails.jobCounts()]).toMatchObject([{ runningMax: 1 }, { waiting: 0, delayed: 1 }])
+})
+
+test('the plan says what happens to pauses, schedules and counters, and nothing about nodes that only share their names', async () => {
+  await using stage = await start()
+  const { zk } = stage
+  const create = (path: string, data = '') => zk.create(path, data, { withParents: true })
+  const counter = new AtomicCounter(zk, '/app/numbers')
+  for (const queue of ['/app/a', '/app/b']) await new FifoQueue(zk, queue).put('job')
+  await Promise.all([create('/app/a/_tskeeper_paused'), create('/app/hourly/record', record(0)), counter.add(2n)])
+  const to = await stage.mistake()
+  await Promise.all([zk.delete('/app/a/_tskeeper_paused'), zk.set('/app/hourly/record', record(5000)), counter.add(5n)])
+  for (const path of ['/app/b/_tskeeper_paused', '/app/empty/_tskeeper_paused', '/app/blog/entries/first']) await create(path)
+  await Promise.all([create('/app/new/record', record(0)), create('/app/music/record', '{"title":""}')])
+  const { effects } = await stage.run(stage.argsOf('/app', to, '--include', '/app'))
+  expect(effects).toEqual([
+    'pauses the queue /app/a',
+    'resumes the queue /app/b',
+    'resumes the queue /app/empty',
+    expect.stringMatching(/^sets the schedule \/app\/hourly back to 19.*, so the jobs of the periods since then may run again$/),
+    'erases the record of the schedule /app/new, so it forgets which jobs have run and which are overdue',
+    'sets the counter /app/numbers back from 7 to 2, so its numbers may repeat',
+  ])
+})
+
+test.each([
+  ['', 'deletes 1 waiting job of /app/mails, and brings back 1 finished or cancelled one'],
+  ['/entries', 'deletes 1 waiting or running job of /app/mails, and brings back 1 one that may have run or been deleted'],
+  ['/entries/NEW', 'deletes 1 waiting or running job of /app/mails'],
+])('a revert of /app/mails%s says what it does', async (part, effect) => {
+  await using stage = await start()
+  const queue = new FifoQueue(stage.zk, '/app/mails')
+  await queue.put('old')
+  const to = await stage.mistake()
+  const path = await queue.put('new')
+  await (await queue.take()).acknowledge()
+  const result = await stage.run(stage.argsOf(part.endsWith('NEW') ? (path ?? '') : `/app/mails${part}`, to))
+  expect(result).toMatchObject({ code: 0, effects: [effect], advice: undefined })
+})
+
+test.each(['', '/app'])(
+  'a shell passes the advice for --include, which reverts one queue, with the chroot "%s"',
+  async (chroot) => {
+    await using stage = await start()
+    const { zk } = stage
+    const to = await stage.mistake()
+    for (const path of ["/app/it's $(exit) `a` *\u202e", '/app/other']) await new FifoQueue(zk, path).put('job')
+    const args = stage.argsOf(chroot === '' ? '/app' : '/', to)
+    const { advice, out } = await stage.run(args, chroot)
+    expect(out).not.toContain('\u202e')
+    expect((await stage.run([...args, ...wordsOf(advice)], chroot)).code).toBe(0)
+    expect(await jobsOf(zk, '/app')).toEqual([expect.stringMatching(/^\/app\/other\//)])
+  },
+)
+
+test('--except needs no permission for what it leaves out, recreates nothing there, and reverts the data of ancestors', async () => {
+  await using stage = await start()
+  const { zk } = stage
+  await zk.create('/app/gone')
+  await zk.create('/app/secret', 'old', { acl: CREATOR_ALL_ACL })
+  const to = await stage.mistake()
+  await Promise.all([zk.delete('/app/gone'), zk.set('/app/secret', 'new'), zk.set('/app', 'bad'), zk.create('/app/gone2')])
+  const args = stage.argsOf('/app', to, ...['gone', 'secret'].flatMap((name) => ['--except', `/app/${name}`]))
+  for (const option of ['--except', '--include']) {
+    const error = expect.stringContaining(`Nothing was changed: ${option} /app/typo names no node`)
+    expect(await stage.run([...args, option, '/app/typo'])).toMatchObject({ code: 1, error })
+  }
+  expect(await stage.run(args)).toMatchObject({ code: 0, error: '' })
+  expect((await zk.children('/app')).sort()).toEqual(['config', 'secret'])
+  expect([(await zk.get('/app')).text(), (await zk.get('/app/secret')).text()]).toEqual(['', 'new'])
+  expect((await stage.run(args)).out).toMatch(/^\/app, except \/app\/gone, .*, is what it was after/)
+})
+
+test.each([
+  ['/apple', '--except /apple is not below /app'],
+  ['/', '--except / is not below /app'],
+  ['/app', 'would leave nothing to revert'],
+  ['mails', '--except: '],
+  ['/app/mails/', '--except: '],
+])('--except %s is refused', async (path, message) => {
+  const environment = new FakeEnvironment()
+  expect(await runCommand(['revert', '/app', '--to', '0x1', '--except', path], environment)).toBe(1)
+  expect(environment.stderr).toContain(message)
+})

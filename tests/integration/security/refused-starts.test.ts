@@ -1,0 +1,79 @@
+// Each configuration would leave a server unprotected, or let it serve an empty tree. `doctor --config` must predict the refusal.
+
+import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { messageOf } from '@tskeeper/protocol/basics'
+import { loadConfig, nodeRuntime, silentLogger, startServer } from '@tskeeper/server'
+import { expect, onTestFinished, test } from 'vitest'
+import { runCommand } from '../../../packages/cli/src/run-command.ts'
+import { FakeEnvironment } from '../../support/fake-environment.ts'
+import { createServerDirectory, freePort, removeServerDirectory } from '../../support/server-process.ts'
+import { isPosix } from '../../support/system.ts'
+
+const KEY = join(import.meta.dirname, '../../support/golden/tls/server.pem')
+const TLS = ['secureClientPort=@', 'secureClientPortAddress=127.0.0.1', `ssl.keyStore.location=${KEY}`]
+const MEMBER = ['dataDir=../member', 'initLimit=5', 'syncLimit=5', 'standaloneEnabled=false', 'server.1=127.0.0.1:@:@']
+const BASE = [
+  'dataDir=./data',
+  'clientPort=@',
+  'clientPortAddress=127.0.0.1',
+  'admin.serverAddress=127.0.0.1',
+  'admin.serverPort=@',
+]
+
+async function start(path: string, workingDirectory: string): Promise<void> {
+  const runtime = nodeRuntime()
+  const config = loadConfig(path, { disk: runtime.disk, logger: silentLogger, workingDirectory, properties: new Map() })
+  await (await startServer(config, { runtime, logger: silentLogger })).stop()
+}
+
+test.each<[reason: string, lines: string[], hasRunElsewhere?: boolean]>([
+  ['write clientPortAddress', ['clientPortAdress=::1']],
+  ['write admin.enableServer', ['zookeeper.admin.enableServer=false']],
+  ['write admin.snapshot.enabled', ['admin.snapshot.enable=false']],
+  ['write audit.enable', ['audit.enabled=true']],
+  ['would count as false', ['audit.enable=yes']],
+  ['takes /app/* as the name of one node', ['acl.inherit=/app/*']],
+  ['admin.needClientAuth protects nothing', ['admin.needClientAuth=true']],
+  ['enforce.auth.schemes protects nothing', ['enforce.auth.schemes=digest']],
+  ['ssl.trustStore.location is not set', TLS],
+  ['ssl.trustStore.location is not set', [...TLS, 'ssl.clientAuth=want', 'X509AuthenticationProvider.superUser=CN=root']],
+  ['set ssl.quorum.clientAuth=none', [...MEMBER, 'sslQuorum=true', `ssl.quorum.keyStore.location=${KEY}`]],
+  [
+    'set admin.needClientAuth=false',
+    ['admin.forceHttps=true', 'admin.needClientAuth=true', `ssl.quorum.keyStore.location=${KEY}`],
+  ],
+  ['names no directory', ['dataDir=./data # on the fast disk']],
+  ['names no directory', ['dataLogDir="./logs"']],
+  ['the data of the last start is in', [], true],
+])('doctor --config and the start both say "%s" for %j, and change no file', async (reason, lines, hasRunElsewhere) => {
+  const directory = createServerDirectory()
+  onTestFinished(() => removeServerDirectory(directory))
+  const [path, here, elsewhere] = [join(directory, 'zoo.cfg'), join(directory, 'here'), join(directory, 'elsewhere')]
+  for (const name of ['here', 'member']) mkdirSync(join(directory, name), { recursive: true })
+  writeFileSync(join(directory, 'member/myid'), '1')
+  let text = [...BASE, ...lines].join('\n')
+  while (/[=:]@/.test(text)) text = text.replace(/(?<=[=:])@/, `${await freePort()}`)
+  writeFileSync(path, text)
+  if (hasRunElsewhere) await start(path, elsewhere)
+  const before = readdirSync(directory, { recursive: true })
+
+  const environment = new FakeEnvironment({}, here)
+  expect(await runCommand(['doctor', '--json', '--config', path], environment)).toBe(2)
+  expect(JSON.parse(environment.stdout).findings).toContainEqual(
+    expect.objectContaining({ severity: 'error', problem: expect.stringContaining(reason) }),
+  )
+  const refusal = await start(path, here).catch((error: Error) => `${error.message} ${messageOf(error.cause)}`)
+  expect(refusal).toContain(reason)
+  expect(readdirSync(directory, { recursive: true })).toEqual(before)
+})
+
+test.runIf(isPosix)('a start through a link to the file finds the record of its data', async () => {
+  const directory = createServerDirectory()
+  onTestFinished(() => removeServerDirectory(directory))
+  const [path, link] = [join(directory, 'zoo.cfg'), join(directory, 'link.cfg')]
+  writeFileSync(path, `dataDir=./data\nclientPort=${await freePort()}\nclientPortAddress=127.0.0.1\nadmin.enableServer=false`)
+  symlinkSync(path, link)
+  await start(path, join(directory, 'first'))
+  await expect(start(link, join(directory, 'second'))).rejects.toThrow('the data of the last start is in')
+})

@@ -1,0 +1,181 @@
+// Workers claim side by side, and still leave no entry behind. All times are virtual.
+
+import { FifoQueue, Lock } from '@tskeeper/recipes'
+import { expect, test } from 'vitest'
+import { serverAddress } from '../../../packages/simulator/src/world/server-node.ts'
+import { type Kind, sleep, WorkerFleet } from './worker-fleet.ts'
+
+const SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
+const ROUND_TRIP_MS = 20
+
+/** Workers at a distance from the servers, and the jobs that they have started. A job is its number. */
+class Trial {
+  readonly fleet: WorkerFleet
+  readonly starts: { readonly job: number; readonly atMs: number }[] = []
+  private jobCount = 0
+
+  private constructor(fleet: WorkerFleet) {
+    this.fleet = fleet
+  }
+
+  static async start(kind: Kind = 'FifoQueue'): Promise<Trial> {
+    return new Trial(await WorkerFleet.start(SEED, kind))
+  }
+
+  put(count: number, priority = 5): void {
+    for (let index = 0; index < count; index++) this.fleet.put(String(this.jobCount++), { priority })
+  }
+
+  addWorkers(count: number, jobMs: number, options: { concurrency?: number; attemptsMax?: number } = {}): void {
+    const { fleet } = this
+    for (let index = 0; index < count; index++) {
+      const { machine } = fleet.addWorker((job) => {
+        this.starts.push({ job: Number(job), atMs: fleet.nowMs })
+        return sleep(machine, jobMs)
+      }, options)
+      for (const { id } of fleet.site.nodes) fleet.site.network.delay(machine.address, serverAddress(id), ROUND_TRIP_MS)
+    }
+  }
+
+  /** The jobs that start in the next second. */
+  async startsInASecond(): Promise<number> {
+    const before = this.starts.length
+    await this.fleet.site.pass(1_000)
+    return this.starts.length - before
+  }
+
+  /** The most later jobs that have started before any job, including one that still waits. */
+  get overtakingsMax(): number {
+    const started = new Set<number>()
+    let [first, max] = [0, 0]
+    for (const { job } of this.starts) {
+      for (started.add(job); started.has(first); ) first += 1
+      max = Math.max(max, started.size - first)
+    }
+    return max
+  }
+
+  /** How long a job takes to start from now on. */
+  async untilStarted(job: number): Promise<number> {
+    const beganMs = this.fleet.nowMs
+    const start = () => this.starts.find((each) => each.job === job)
+    await this.fleet.until(() => start() !== undefined, 20_000, `job ${job} does not start`)
+    return (start()?.atMs ?? 0) - beganMs
+  }
+}
+
+test.each([
+  { workers: 40, concurrency: 1, attemptsMax: Number.POSITIVE_INFINITY, rateMin: 140 },
+  { workers: 40, concurrency: 1, attemptsMax: 5, rateMin: 120 },
+  { workers: 10, concurrency: 10, attemptsMax: Number.POSITIVE_INFINITY, rateMin: 340 },
+])('workers start jobs of 200 ms side by side, and nearly in order: %o', async ({ workers, rateMin, ...options }) => {
+  const trial = await Trial.start()
+  trial.put(5 * rateMin)
+  await trial.fleet.site.pass(1_000)
+  trial.addWorkers(workers, 200, options)
+  await trial.fleet.site.pass(1_500)
+  const rate = await trial.startsInASecond()
+  expect(rate).toBeGreaterThan(rateMin)
+  expect(trial.overtakingsMax).toBeLessThan(2 * workers * options.concurrency)
+  expect(new Set(trial.starts.map(({ job }) => job)).size).toBe(trial.starts.length)
+})
+
+test('a burst of jobs wakes the idle workers together, and a steady stream waits for none of them', async () => {
+  const trial = await Trial.start()
+  trial.addWorkers(40, 200)
+  await trial.fleet.site.pass(3_000)
+  trial.put(40)
+  await trial.fleet.site.pass(15 * ROUND_TRIP_MS)
+  expect(trial.starts.length).toBe(40)
+  for (let count = 0; count < 300; count++, await trial.fleet.site.pass(10)) trial.put(1)
+  expect(trial.starts.length).toBeGreaterThan(320)
+})
+
+test.each([1, 8])('one worker with a concurrency of %i keeps the order', async (concurrency) => {
+  const trial = await Trial.start()
+  trial.addWorkers(1, 5, { concurrency })
+  for (let count = 0; count < 10; count++, await trial.fleet.site.pass(300)) trial.put(5)
+  await trial.untilStarted(49)
+  expect(trial.overtakingsMax).toBe(0)
+})
+
+test('workers of a queue with a limit keep the order', async () => {
+  const trial = await Trial.start()
+  const { site } = trial.fleet
+  site.boot(site.addMachine(), (zk) => new FifoQueue(zk, '/jobs').setLimits({ runningMax: 6 }))
+  trial.put(100)
+  await site.pass(1_000)
+  trial.addWorkers(12, 100)
+  await trial.untilStarted(99)
+  expect(trial.overtakingsMax).toBe(0)
+})
+
+test('an urgent job overtakes a backlog that many workers share', async () => {
+  const trial = await Trial.start('PriorityQueue')
+  trial.put(900)
+  await trial.fleet.site.pass(1_000)
+  trial.addWorkers(20, 20)
+  await trial.fleet.site.pass(1_000)
+  for (let job = 900; job < 905; job++) {
+    trial.put(1, 1)
+    expect(await trial.untilStarted(job)).toBeLessThan(10 * ROUND_TRIP_MS)
+  }
+})
+
+test.each([
+  { failure: 'kill', jobMs: 20 },
+  { failure: 'pause', jobMs: 20 },
+  { failure: 'pause', jobMs: 3_000 },
+] as const)('a waiter that fails does not keep the head of a backlog from busy workers: %o', async ({ failure, jobMs }) => {
+  const trial = await Trial.start()
+  trial.addWorkers(1, jobMs)
+  await trial.fleet.site.pass(1_000)
+  trial.fleet.workers[0]?.machine[failure]()
+  await trial.fleet.site.pass(1_000)
+  trial.put(600)
+  await trial.fleet.site.pass(200)
+  trial.addWorkers(10, jobMs)
+  await trial.fleet.site.pass(1_200)
+  const jobs = trial.starts.map(({ job }) => job)
+  expect(jobs).toEqual(expect.arrayContaining([...Array(jobMs > 1_000 ? 10 : 100).keys()]))
+})
+
+test('a waiter that freezes among busy workers holds its share for a few round trips', async () => {
+  const trial = await Trial.start()
+  const { site } = trial.fleet
+  trial.put(900)
+  await site.pass(1_000)
+  trial.addWorkers(10, 20)
+  await site.pass(1_000)
+  // Such a node is all that the others see of a frozen waiter.
+  site.boot(site.addMachine(), (zk) => zk.create('/jobs/waiting/frozen-wants-5-lock-', '', { mode: 'ephemeral-sequential' }))
+  await site.pass(1_000)
+  const rate = await trial.startsInASecond()
+  expect(rate).toBeGreaterThan(100)
+  expect(trial.overtakingsMax).toBeLessThan(rate / 2)
+})
+
+test.each([1, 3])('%i frozen waiters on a queue that has long been empty are passed within 1.2 s', async (frozenCount) => {
+  const trial = await Trial.start()
+  for (let count = 0; count < 5; count++, await trial.fleet.site.pass(300)) trial.addWorkers(1, 0)
+  await trial.fleet.site.pass(20_000)
+  for (const { machine } of trial.fleet.workers.slice(0, frozenCount)) machine.pause()
+  trial.put(1)
+  expect(await trial.untilStarted(0)).toBeLessThan(1_200)
+})
+
+test('a client that takes turns as in a lock gets them beside workers that claim side by side', async () => {
+  const trial = await Trial.start()
+  const { site } = trial.fleet
+  trial.put(600)
+  await site.pass(1_000)
+  trial.addWorkers(10, 20)
+  let turns = 0
+  site.boot(site.addMachine(), async (zk) => {
+    for (;;) await new Lock(zk, '/jobs/waiting').withLock(() => turns++)
+  })
+  await site.pass(1_000)
+  turns = 0
+  expect(await trial.startsInASecond()).toBeGreaterThan(50)
+  expect(turns).toBeGreaterThan(5)
+})
