@@ -117,16 +117,40 @@ export class RecoveryLab implements AsyncDisposable {
     return printed
   }
 
-  /** Waits until the member's log, `status` and `doctor` print the same command after these words, and returns it. */
-  async advice(id: number, words: string): Promise<string> {
-    const pattern = new RegExp(`${words}, run \`([^\`]+)\``)
+  /** Waits until the member's log, `status` and `doctor` print the same commands in the sentence with these words, and returns them. */
+  async advice(id: number, words: string): Promise<string[]> {
+    const pattern = new RegExp(`${words}, (?:[^.\`]+\`[^\`]+\`)+`)
     await this.untilLog(id, pattern)
-    const [, command = ''] = pattern.exec(this.log(id)) ?? []
+    const [sentence = ''] = pattern.exec(this.log(id)) ?? []
     for (const tool of ['status', 'doctor']) {
       const output = await this.outputOf(id, `tskeeper ${tool}`)
-      if (!output.includes(command)) throw new FaultFound(`${tool} does not print "${command}": ${output}`)
+      if (!output.includes(sentence)) throw new FaultFound(`${tool} does not print "${sentence}": ${output}`)
     }
-    return command
+    return sentence.split('`').filter((_, index) => index % 2 === 1)
+  }
+
+  /** Runs a server that `zkServer.sh stop` cannot find, until the result is disposed of. */
+  startForeground(id: number): AsyncDisposable {
+    const stopping = new AbortController()
+    const command = 'exec zkServer.sh start-foreground >> "$ZOO_LOG_DIR/foreground.out" 2>&1'
+    const ended = this.execute(id, command, command, stopping.signal)
+    return {
+      async [Symbol.asyncDispose]() {
+        stopping.abort()
+        await ended
+      },
+    }
+  }
+
+  clearLog(id: number): void {
+    rmSync(this.path(id, '/logs'), { recursive: true })
+    mkdirSync(this.path(id, '/logs'))
+  }
+
+  /** Checks that a printed command fails with this output. */
+  async pasteRefused(id: number, command: string, reason: RegExp): Promise<void> {
+    const { exitCode, output } = await this.execute(id, command, command)
+    if (exitCode === 0 || !reason.test(output)) throw new FaultFound(`"${command}" ends with ${exitCode}: ${output}`)
   }
 
   /** Runs a printed command unchanged. */
@@ -154,7 +178,12 @@ export class RecoveryLab implements AsyncDisposable {
     return output + this.log(id)
   }
 
-  private execute(id: number, command: string, line: string = this.localised(id, command)): Promise<Outcome> {
+  private execute(
+    id: number,
+    command: string,
+    line: string = this.localised(id, command),
+    signal?: AbortSignal,
+  ): Promise<Outcome> {
     const environment = {
       PATH: `${BIN}:${process.env['PATH'] ?? ''}`,
       HOME: this.directory,
@@ -170,6 +199,7 @@ export class RecoveryLab implements AsyncDisposable {
       env: environment,
       timeout: PATIENCE_MS,
     })
+    signal?.addEventListener('abort', () => child.kill('SIGTERM'))
     // Confirms the question before data is replaced.
     child.stdin.on('error', () => {})
     child.stdin.end('y\n')

@@ -18,6 +18,9 @@ const OTHER_PAGES: Readonly<Record<string, string>> = {
   'Add a member': 'runbook.md',
 }
 
+const TAKE = "To take the others' data"
+const KEEP = "with this server's instead"
+
 const RECONFIGURABLE = { reconfigEnabled: 'true', skipACL: 'yes' }
 
 /** Causes the problem, and solves it with the commands of its section. */
@@ -309,31 +312,35 @@ const cases: FaultCase[] = Object.entries(scenarios).map(([heading, scenario]) =
   },
 }))
 
-/** A standalone server is started as a member after the new servers have formed an ensemble. */
+/** A standalone server with `/own` is started as member 1 after the new servers have formed an ensemble with `/theirs`. */
+async function startLateServer(lab: RecoveryLab, members: readonly number[], hasLogsApart: boolean): Promise<void> {
+  const dataLogDir = lab.path(1, "/var/lib/zk's logs")
+  const logs = hasLogsApart ? { dataLogDir } : {}
+  mkdirSync(dataLogDir)
+  lab.writeAlone(1, 'zoo.cfg', logs)
+  await lab.run('# zk1\nzkServer.sh start')
+  await lab.whenServing([1])
+  await lab.create(1, '/own')
+  await lab.run('# zk1\nzkServer.sh stop')
+  const others = members.slice(1)
+  // The second of two voters cannot form an ensemble, so it has run standalone too.
+  if (others.length === 1) lab.writeAlone(2, 'zoo.cfg')
+  await lab.run(`# ${others.map((id) => `zk${id}`).join(' ')}\nzkServer.sh start`)
+  await lab.whenServing(others)
+  await lab.create(2, '/theirs')
+  for (const id of members) lab.writeConfig(id, 'zoo.cfg', members, id === 1 ? logs : {})
+  if (others.length === 1) await lab.run('# zk2\nzkServer.sh restart')
+  await lab.run('# zk1\nzkServer.sh start')
+}
+
 function lateServerCase(members: readonly number[], choice: 'take' | 'keep', hasLogsApart: boolean, stopped?: number): FaultCase {
   return {
     name: `the printed commands, ${choice}, ${members.length} voters${hasLogsApart ? ', with a dataLogDir' : ''}${stopped === undefined ? '' : ', one down'}`,
     only: 'ours',
     async run() {
       await using lab = await RecoveryLab.open()
-      const dataLogDir = lab.path(1, "/var/lib/zk's logs")
-      const logs = hasLogsApart ? { dataLogDir } : {}
-      mkdirSync(dataLogDir)
-      lab.writeAlone(1, 'zoo.cfg', logs)
-      await lab.run('# zk1\nzkServer.sh start')
-      await lab.whenServing([1])
-      await lab.create(1, '/own')
-      await lab.run('# zk1\nzkServer.sh stop')
-      const others = members.slice(1)
-      // The second of two voters cannot form an ensemble, so it has run standalone too.
-      if (others.length === 1) lab.writeAlone(2, 'zoo.cfg')
-      await lab.run(`# ${others.map((id) => `zk${id}`).join(' ')}\nzkServer.sh start`)
-      await lab.whenServing(others)
-      await lab.create(2, '/theirs')
-      for (const id of members) lab.writeConfig(id, 'zoo.cfg', members, id === 1 ? logs : {})
-      if (others.length === 1) await lab.run('# zk2\nzkServer.sh restart')
-      await lab.run('# zk1\nzkServer.sh start')
-      const command = await lab.advice(1, choice === 'take' ? "To take the others' data" : "with this server's instead")
+      await startLateServer(lab, members, hasLogsApart)
+      const [command = ''] = await lab.advice(1, choice === 'take' ? TAKE : KEEP)
       if (stopped !== undefined) await lab.run(`# zk${stopped}\nzkServer.sh stop`)
       // The first paste of a restore is declined, so the second must still find the member's former files.
       await lab.paste(1, choice === 'take' ? command : `${command} < /dev/null | grep 'Nothing was changed'`)
@@ -353,6 +360,56 @@ function lateServerCase(members: readonly number[], choice: 'take' | 'keep', has
   }
 }
 
+const foregroundCase: FaultCase = {
+  name: 'the printed commands move nothing under a server in the foreground',
+  only: 'ours',
+  async run() {
+    await using lab = await RecoveryLab.open()
+    await startLateServer(lab, [1, 2, 3], true)
+    const [forDaemon = ''] = await lab.advice(1, KEEP)
+    await lab.run('# zk1\nzkServer.sh stop')
+    lab.clearLog(1)
+    let commands: string[]
+    {
+      await using _waiting = lab.startForeground(1)
+      commands = await lab.advice(1, KEEP)
+      for (const command of [forDaemon, commands[0] ?? '']) await lab.pasteRefused(1, command, /Nothing was moved/)
+    }
+    const [move = '', restore = ''] = commands
+    await lab.paste(1, move)
+    await lab.pasteRefused(1, move, /moved before/)
+    // The last command begins before the server does, so it has to wait.
+    const restored = lab.paste(1, restore)
+    await using _joining = lab.startForeground(1)
+    await restored
+    for (const id of [1, 2, 3]) {
+      await lab.whenServing([id])
+      expect((await lab.has(id, '/own')) && !(await lab.has(id, '/theirs')), `server ${id} has the wrong tree`)
+    }
+    return 'both moves were refused while it ran'
+  },
+}
+
+const secondChoiceCase: FaultCase = {
+  name: 'the printed commands work again after the moved folder was copied back',
+  only: 'ours',
+  async run() {
+    await using lab = await RecoveryLab.open()
+    await startLateServer(lab, [1, 2, 3], false)
+    const [take = ''] = await lab.advice(1, TAKE)
+    await lab.paste(1, take)
+    await lab.run('# zk1\nzkServer.sh stop\ncd /var/lib/tskeeper && rm -r version-2 && cp -r version-2.cluster-* version-2')
+    lab.clearLog(1)
+    await lab.run('# zk1\nzkServer.sh start')
+    const [keep = ''] = await lab.advice(1, KEEP)
+    await lab.pasteRefused(1, take.replace('-timeout 5m', '-timeout 1s'), /ConnectionLoss/)
+    await lab.paste(1, keep)
+    await lab.whenServing([1, 2, 3])
+    expect(await lab.has(2, '/own'), 'server 2 does not hold the data of the copied folder')
+    return 'the earlier command fails, and the new one restores'
+  },
+}
+
 export const recoverySuite: FaultSuite = {
   name: 'recovery',
   cases: [
@@ -361,6 +418,8 @@ export const recoverySuite: FaultSuite = {
     lateServerCase([1, 2, 3], 'keep', true),
     lateServerCase([1, 2], 'keep', false),
     lateServerCase([1, 2, 3], 'keep', false, 2),
+    foregroundCase,
+    secondChoiceCase,
     {
       name: 'every procedure in recovery.md has a test case',
       only: 'ours',

@@ -84,7 +84,7 @@ async function runUntilStopped(argv: readonly string[], launcher: Launcher | und
     print(STDOUT, HELP)
     return 0
   }
-  const supervisor = launcher?.supervisor ?? (isSystemdService() ? { kind: 'systemd' as const } : undefined)
+  const supervisor = launcher?.supervisor ?? supervisorFromEnvironment()
   const runtime = { ...nodeRuntime(), supervisor, ...(launcher !== undefined && { intent: launcher.intent }) }
   const isQuickstart = launch.rest.includes(QUICKSTART_OPTION)
   const isExplanation = launch.rest[0] === '--explain-config'
@@ -252,6 +252,12 @@ function greet(config: ServerConfig, server: RunningServer): void {
 
 function isSystemdService(): boolean {
   return Boolean(process.env['NOTIFY_SOCKET'])
+}
+
+function supervisorFromEnvironment(): Supervisor | undefined {
+  if (isSystemdService()) return { kind: 'systemd' }
+  // `zkServer.sh start` sets this variable.
+  return process.env['TSKEEPER_DAEMON'] === undefined ? undefined : { kind: 'daemon' }
 }
 
 /**

@@ -85,7 +85,7 @@ test.each([1, 2, 3, 4])("server %i keeps another cluster's disk until an operato
   await trio.pass(30_000)
   expect([1, 2, 3, 4].filter((each) => !serves(trio, each))).toEqual([id])
   expect(clusterIdOf(trio, id)).toBe('12345')
-  expect(trio.node(id).view?.ensemble?.waitingFor).toContain(`mv ${DATA} ${DATA}.cluster-12345 &&`)
+  expect(trio.node(id).view?.ensemble?.waitingFor).toContain(`mv ${DATA} ${DATA}.cluster-12345\`, start it again`)
   // These servers have no admin server, which a restore needs.
   expect(trio.node(id).view?.ensemble?.waitingFor).toMatch(/use neither.*instead, set admin.enableServer=true/)
   expect(trio.node(id).view?.ensemble?.waitingFor).not.toContain('tskeeper restore')

@@ -44,20 +44,18 @@ export async function pollMemberComparison(
     const isComplete = forecast.members.every(({ id, state }) => state === 'up' || !expectedIds.has(id))
     const isBusy = attempt === ATTEMPTS - 1 && forecast.last_zxid !== previousZxid
     previousZxid = forecast.last_zxid
-    if (!isComplete && attempt < ATTEMPTS - 1) continue
+    const isSkipped = epochOf(forecast.restored_at) > epochOf(before.last_zxid) + 1
+    // The last zxid shows the new epoch only once the new leader's first transaction has arrived.
+    const isEpochKnown = forecast.last_zxid >= forecast.restored_at
+    if ((!isComplete || (isSkipped && !isEpochKnown)) && attempt < ATTEMPTS - 1) continue
     const digests = await digestsOf(given, server, forecast)
     const { text, isEqual } = compareMembers(forecast, digests, isBusy)
     const doubt =
       digests.length < Math.min(2, given.servers.length) && forecast.members.length > 1
         ? 'The digests could not be compared: run tskeeper doctor.\n'
         : ''
-    const isSkipped = epochOf(forecast.restored_at) > epochOf(before.last_zxid) + 1
-    comparison = {
-      text:
-        (isSkipped ? `Skipped to epoch ${epochOf(forecast.last_zxid)}, so that running clients can return.\n${text}` : text) +
-        doubt,
-      isEqual,
-    }
+    const skipped = isEpochKnown ? `to epoch ${epochOf(forecast.last_zxid)}` : 'epochs'
+    comparison = { text: (isSkipped ? `Skipped ${skipped}, so that running clients can return.\n` : '') + text + doubt, isEqual }
   }
   return comparison
 }

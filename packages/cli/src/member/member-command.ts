@@ -28,7 +28,7 @@ import {
 import { MEMBER_ID_MAX } from '../init/init-members.ts'
 import { checkDataDir, installInstructionsText } from '../init/member-folder.ts'
 import { isArchiveInSync } from '../survey/archive-status.ts'
-import { DNS_ADVICE, isHiddenByDns, notServingReason, QUORUM_HIDDEN_TEXT } from '../survey/ensemble-info.ts'
+import { isHiddenByDns, notServingReason } from '../survey/ensemble-info.ts'
 import { countsTowardQuorum } from '../survey/ensemble-status.ts'
 import { discoverySeedsOf } from '../survey/find-ensemble.ts'
 import type { DiscoverySeeds } from '../survey/query-ensemble.ts'
@@ -380,9 +380,10 @@ class Job {
   }
 
   private requireLeader(): void {
-    if (!this.view.status.hasQuorum && this.view.status.isQuorumHiddenByDns)
-      throw new CommandError(`${QUORUM_HIDDEN_TEXT} Nothing was changed. ${DNS_ADVICE}`)
-    if (!this.view.status.hasQuorum)
+    const { hasQuorum, quorumDoubt } = this.view.status
+    if (!hasQuorum && quorumDoubt !== null)
+      throw new CommandError(`${quorumDoubt.text} Nothing was changed. ${quorumDoubt.advice}`)
+    if (!hasQuorum)
       throw new CommandError(
         'No quorum serves, so the members cannot be changed. Run tskeeper doctor, and see docs/operating/recovery.md',
       )

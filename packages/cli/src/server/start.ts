@@ -56,7 +56,8 @@ function launch(settings: LaunchSettings, logFile: string, environment: Environm
     descriptor = openLog(logFile, logsToken(settings))
     const child = spawn(program, args, {
       cwd: environment.workingDirectory,
-      env: serverEnvironment(environment.variables),
+      // The variable tells the server that `stop` can find it, so that its advice may name that command.
+      env: { ...serverEnvironment(environment.variables), TSKEEPER_DAEMON: 'true' },
       detached: true,
       stdio: ['ignore', descriptor, descriptor],
     })

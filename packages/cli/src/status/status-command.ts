@@ -11,12 +11,10 @@ import { type ArchiveStatus, archiveGapTexts, restorableSinceText } from '../sur
 import { DIGEST_MISMATCH_ADVICE } from '../survey/digest-comparison.ts'
 import {
   capitalize,
-  DNS_ADVICE,
   hasUnknownAddress,
   isHiddenByDns,
   NON_MEMBER_ADVICE,
   notServingReason,
-  QUORUM_HIDDEN_TEXT,
   softwareVersionOf,
 } from '../survey/ensemble-info.ts'
 import {
@@ -219,8 +217,8 @@ function archiveRowOf({ id, host, isUp, release, lag }: ArchiveStatus): string[]
 }
 
 function verdictOf(status: EnsembleStatus): string {
-  const { hasQuorum, voters } = status
-  if (!hasQuorum && status.isQuorumHiddenByDns) return `${QUORUM_HIDDEN_TEXT} ${DNS_ADVICE}`
+  const { hasQuorum, quorumDoubt, voters } = status
+  if (!hasQuorum && quorumDoubt !== null) return `${quorumDoubt.text} ${quorumDoubt.advice}`
   if (voters === null) {
     if (!hasQuorum)
       return 'None of the named servers serves. Their addresses must be client ports, as in tskeeper status zk1:2181.'

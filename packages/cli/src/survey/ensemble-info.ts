@@ -190,15 +190,32 @@ export function isHiddenByDns({ client, diagnosis }: MemberInfo): boolean {
   return diagnosis === null && client.kind === 'silent' && client.problem === DNS_PROBLEM
 }
 
-/** Whether a quorum may serve among members that this machine cannot look up. Members use their cached addresses meanwhile. */
-export function isQuorumHiddenByDns(members: readonly MemberInfo[], membership: Membership | null): boolean {
-  if (!members.some(isHiddenByDns)) return false
-  const ids = members.flatMap((member) => (isServing(member) || isHiddenByDns(member) ? (member.id ?? []) : []))
-  return membership === null || makeQuorumVerifier(membership).containsQuorum(new Set(ids))
+export const DNS_ADVICE = 'Name all members by IP address, as in 10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181, or repair DNS.'
+
+/** Why it is unknown whether a quorum serves, and how to find out. */
+export interface QuorumDoubt {
+  readonly text: string
+  readonly advice: string
 }
 
-export const DNS_ADVICE = 'Name all members by IP address, as in 10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181, or repair DNS.'
-export const QUORUM_HIDDEN_TEXT = 'It is unknown whether a quorum serves, because DNS does not answer.'
+export const DNS_DOUBT: QuorumDoubt = {
+  text: 'It is unknown whether a quorum serves, because DNS does not answer.',
+  advice: DNS_ADVICE,
+}
+
+const ADDRESS_DOUBT: QuorumDoubt = {
+  text: 'It is unknown whether a quorum serves, because too few voters could be asked.',
+  advice: 'Name the client ports of all members, as in zk1:2181,zk2:2181,zk3:2181, or their admin ports with --admin.',
+}
+
+/** Null unless a quorum may serve among members that could not be asked. Without DNS, members use their cached addresses. */
+export function quorumDoubtOf(members: readonly MemberInfo[], membership: Membership | null): QuorumDoubt | null {
+  const unasked = members.filter((member) => isHiddenByDns(member) || (membership !== null && hasUnknownAddress(member)))
+  if (unasked.length === 0) return null
+  const ids = [...members.filter(isServing), ...unasked].flatMap(({ id }) => id ?? [])
+  if (membership !== null && !makeQuorumVerifier(membership).containsQuorum(new Set(ids))) return null
+  return unasked.some(isHiddenByDns) ? DNS_DOUBT : ADDRESS_DOUBT
+}
 
 /** Whether a server whose address the user gave is missing from the member list, for example because it was removed. */
 export function isNonMember({ id }: MemberInfo, membership: Membership | null): boolean {

@@ -4,7 +4,7 @@ import { makeQuorumVerifier, quorumStatus, SyncJudge, type SyncReport } from '@t
 import type { Connector } from '../connect/connector.ts'
 import { type ArchiveStatus, archiveStatusesOf } from './archive-status.ts'
 import { type DigestMismatch, digestMismatchText, digestWarningsOf, findDigestMismatch } from './digest-comparison.ts'
-import { hasUnknownAddress, isNonMember, isQuorumHiddenByDns, isServing, type MemberInfo } from './ensemble-info.ts'
+import { hasUnknownAddress, isNonMember, isServing, type MemberInfo, type QuorumDoubt, quorumDoubtOf } from './ensemble-info.ts'
 import type { DiscoveredEnsemble } from './query-ensemble.ts'
 import { queryClientPort, queryDiagnosis, queryFollowerCount } from './query-member.ts'
 
@@ -33,8 +33,8 @@ export interface EnsembleStatus {
   readonly archives: readonly ArchiveStatus[]
   readonly leader: EnsembleMemberStatus | null
   readonly hasQuorum: boolean
-  /** If `hasQuorum` is false, a quorum may serve all the same. */
-  readonly isQuorumHiddenByDns: boolean
+  /** Set if a quorum may serve even when `hasQuorum` is false. */
+  readonly quorumDoubt: QuorumDoubt | null
   readonly difference: DigestMismatch | null
   /** Warnings about members whose data differs, or may differ. */
   readonly dataWarnings: readonly string[]
@@ -90,7 +90,7 @@ export function ensembleStatusOf(ensemble: DiscoveredEnsemble, followerCount: nu
     difference,
     dataWarnings,
     leader,
-    isQuorumHiddenByDns: isQuorumHiddenByDns(members, membership),
+    quorumDoubt: quorumDoubtOf(members, membership),
   }
   // A member serves only while it has a leader, so without a membership a serving member implies a quorum.
   if (membership === null) return { ...found, hasQuorum: up.length > 0, voters: null }

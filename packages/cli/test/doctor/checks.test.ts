@@ -87,6 +87,22 @@ test('a member whose lookup gets no answer is not reported as down', () => {
   expect(headline(unreachableMember(1), unreachableMember(2), hidden(3))).toMatch(/^error: The ensemble has no quorum/)
 })
 
+test('members without a known client port may be a quorum, and a waiting member still shows its choices', () => {
+  const unknown = (id: number) =>
+    exampleMember(id, { diagnosis: null, client: { kind: 'unasked' }, endpoint: { id, client: null, admin: null } })
+  const reason = 'Server 1 waits for an operator: its data belongs to another cluster. To take the data, run this'
+  const waiting = exampleMember(1, { diagnosis: null, client: { kind: 'not serving', reason } })
+  expect(checkQuorum(exampleEnsembleInfo([waiting, unknown(2), unknown(3)]))).toMatchObject([
+    {
+      problem: expect.stringMatching(/^It is unknown whether a quorum serves, because too few voters could be asked/),
+      remedy: expect.stringMatching(/^Name the client ports.*\nFor server 1: To take the data/),
+    },
+  ])
+  expect(checkQuorum(exampleEnsembleInfo([waiting, unknown(2), unreachableMember(3)]))).toMatchObject([
+    { problem: expect.stringMatching(/^The ensemble has no quorum/) },
+  ])
+})
+
 test('a member that is down causes a warning that says whether another may fail', () => {
   const [ofThree] = checkQuorum(exampleEnsembleInfo([exampleMember(1), exampleMember(2), unreachableMember(3)]))
   expect(ofThree).toMatchObject({

@@ -5,7 +5,7 @@ import { type ArchiveStatus, isArchiveInSync } from '../../src/survey/archive-st
 import { areDigestsComparable } from '../../src/survey/digest-comparison.ts'
 import type { ServerDiagnosis } from '../../src/survey/ensemble-info.ts'
 import { countsTowardQuorum, ensembleStatusOf } from '../../src/survey/ensemble-status.ts'
-import { exampleEnsembleInfo, exampleMember } from '../doctor/example-info.ts'
+import { exampleEnsembleInfo, exampleMember, unreachableMember } from '../doctor/example-info.ts'
 
 const OLD = 0x100000005
 const START = 0x200000000
@@ -51,6 +51,16 @@ test('a follower that is unheard or whose disk hangs is no spare voter', () => {
     const { members, hasQuorum, voters } = ensembleStatusOf(info)
     expect([members.map(countsTowardQuorum), hasQuorum, voters?.spareCount]).toEqual([[true, true, false], true, 0])
   }
+})
+
+test('a quorum is in doubt only if the voters that could not be asked may be one', () => {
+  const unknown = (id: number) =>
+    exampleMember(id, { diagnosis: null, client: { kind: 'unasked' }, endpoint: { id, client: null, admin: null } })
+  expect(ensembleStatusOf(exampleEnsembleInfo([unreachableMember(1), unknown(2), unknown(3)]))).toMatchObject({
+    hasQuorum: false,
+    quorumDoubt: { text: expect.stringContaining('too few voters could be asked') },
+  })
+  expect(ensembleStatusOf(exampleEnsembleInfo([unreachableMember(1), unreachableMember(2), unknown(3)])).quorumDoubt).toBeNull()
 })
 
 test('an observer is in contact through its master', () => {

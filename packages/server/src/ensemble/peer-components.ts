@@ -160,7 +160,13 @@ export class QuorumPeerComponents implements MemberRuntimeState {
       logger,
       diskChoices: () =>
         diskChoicesText(
-          { config, directories, supervisor: runtime.supervisor, permissionPath: this.newDiskPermission.path },
+          {
+            config,
+            directories,
+            supervisor: runtime.supervisor,
+            permissionPath: this.newDiskPermission.path,
+            exists: (path) => runtime.disk.exists(path),
+          },
           this.localHistory.id,
         ),
       permission: this.newDiskPermission,

@@ -45,11 +45,12 @@ export interface Runtime {
   readonly fanOut?: FanOut
   /** In a Kubernetes pod: whether the process is about to stop. The other pods read it at `/health/member`. */
   readonly intent?: () => string
-  /** What starts and stops this process, unless `zkServer.sh` does. Advice to operators names its commands. */
+  /** What starts and stops this process, if that is known. Advice to operators names its commands. */
   readonly supervisor?: Supervisor | undefined
 }
 
-export type Supervisor = { readonly kind: 'systemd' } | { readonly kind: 'pod'; readonly choices: DiskChoices }
+/** `daemon` stands for `zkServer.sh start`. */
+export type Supervisor = { readonly kind: 'daemon' | 'systemd' } | { readonly kind: 'pod'; readonly choices: DiskChoices }
 
 /** Shell commands for a member whose data belongs to another cluster than the other members' data. */
 export interface DiskChoices {

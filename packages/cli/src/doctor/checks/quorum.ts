@@ -2,16 +2,17 @@ import { type Membership, makeQuorumVerifier, serverNames } from '@tskeeper/serv
 import {
   capitalize,
   DNS_ADVICE,
+  DNS_DOUBT,
   type EnsembleInfo,
   hasUnknownAddress,
   isHiddenByDns,
   isNonMember,
-  isQuorumHiddenByDns,
   isServing,
   type MemberInfo,
   NON_MEMBER_ADVICE,
   notServingReason,
-  QUORUM_HIDDEN_TEXT,
+  type QuorumDoubt,
+  quorumDoubtOf,
 } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
@@ -26,12 +27,15 @@ export function checkQuorum({ members, membership }: EnsembleInfo): readonly Fin
   // If any member serves, a quorum exists. Members with unknown addresses then count as up, and `checkAdminPorts` reports them.
   const mayServe = (member: MemberInfo): boolean => isServing(member) || (hasUnknownAddress(member) && members.some(isServing))
   const away = members.filter((member) => !mayServe(member))
-  if (membership === null) return away.map((member) => (isHiddenByDns(member) ? quorumHidden([member]) : aloneAndAway(member)))
+  if (membership === null)
+    return away.map((member) => (isHiddenByDns(member) ? quorumHidden(DNS_DOUBT, [member]) : aloneAndAway(member)))
   const verifier = makeQuorumVerifier(membership)
   const up = new Set(members.flatMap((member) => (member.id !== null && mayServe(member) ? [member.id] : [])))
   const missing = [...verifier.voters].filter((id) => !up.has(id))
-  if (!verifier.containsQuorum(up))
-    return [isQuorumHiddenByDns(members, membership) ? quorumHidden(away) : noQuorum(membership, missing, away)]
+  if (!verifier.containsQuorum(up)) {
+    const doubt = quorumDoubtOf(members, membership)
+    return [doubt === null ? noQuorum(membership, missing, away) : quorumHidden(doubt, away)]
+  }
   const isFragile = missing.length > 0 && missing.length * 2 + 1 >= verifier.voters.size
   return away.map((member) => ({
     ...oneAway(member, isFragile),
@@ -46,7 +50,7 @@ const DECISION = /^(Server \d+ waits for an operator: .*?\.) (?:Another ensemble
 function explain(member: MemberInfo): { readonly cause: string; readonly choices: string | null } {
   const reason = notServingReason(member)
   const [, cause = reason, choices] = DECISION.exec(reason) ?? []
-  return { cause, choices: choices?.replaceAll(/\. (?=To take|To replace|See ")/g, '.\n') ?? null }
+  return { cause, choices: choices?.replaceAll(/\. (?=To take|To replace|While a container|See ")/g, '.\n') ?? null }
 }
 
 function remedyFor(member: MemberInfo): string {
@@ -66,16 +70,23 @@ function reasonLine(member: MemberInfo): string {
   return `${capitalize(member.name)} (${member.address}): ${explain(member).cause}`
 }
 
-function quorumHidden(away: readonly MemberInfo[]): Finding {
-  return { severity: 'error', problem: [QUORUM_HIDDEN_TEXT, ...away.map(reasonLine)].join('\n'), ...DNS_OUTAGE }
+function decisionsOf(away: readonly MemberInfo[]): string[] {
+  return away.flatMap((member) => {
+    const { choices } = explain(member)
+    return choices === null ? [] : `For ${member.name}: ${choices}`
+  })
+}
+
+function quorumHidden(doubt: QuorumDoubt, away: readonly MemberInfo[]): Finding {
+  const { meaning, remedy } =
+    doubt === DNS_DOUBT ? DNS_OUTAGE : { meaning: 'The members that were not asked may be serving.', remedy: doubt.advice }
+  const problem = [doubt.text, ...away.map(reasonLine)].join('\n')
+  return { severity: 'error', problem, meaning, remedy: [remedy, ...decisionsOf(away)].join('\n') }
 }
 
 function noQuorum({ members }: Membership, missing: readonly number[], away: readonly MemberInfo[]): Finding {
   const voterCount = [...members.values()].filter(({ role }) => role === 'participant').length
-  const decisions = away.flatMap((member) => {
-    const { choices } = explain(member)
-    return choices === null ? [] : `For ${member.name}: ${choices}`
-  })
+  const decisions = decisionsOf(away)
   return {
     severity: 'error',
     problem: [
