@@ -2,7 +2,7 @@
 // overlap. Nothing fails here: a lost connection may change the order of requests.
 
 import { isZooKeeperError, silentLogger, ZooKeeper } from '@tskeeper/client'
-import { Semaphore } from '@tskeeper/recipes'
+import { type Lease, Semaphore } from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
 import { machineClientRuntime } from '../../../packages/simulator/src/world/machine-client-runtime.ts'
 import { CLIENT_PORT, serverAddress } from '../../../packages/simulator/src/world/server-node.ts'
@@ -98,6 +98,36 @@ test.each(SEEDS)("a client's requests are granted in the order of its calls (see
   simulate(seed, async (stage) => {
     for (let round = 0; round < 12; round++) {
       for (const order of await burst(stage, `/semaphore-${Math.floor(round / 2)}`)) expect(order).toEqual(order.toSorted())
+    }
+  }),
+)
+
+test.each(SEEDS)("no request overtakes the same client's earlier call of the other method (seed %i)", (seed) =>
+  simulate(seed, async ({ host, permitsMax, isKazoo, below, semaphoreOf }) => {
+    // A call that finds no directory repeats its create, and no order is promised for that.
+    await host.create(isKazoo ? '/semaphore' : '/semaphore/leases', '', { withParents: true })
+    const semaphore = semaphoreOf(host, '/semaphore')
+    for (let round = 0; round < 60; round++) {
+      if (below(3) > 0) {
+        // A client that has met contention takes other routes.
+        const all = await semaphore.acquire({ permits: permitsMax })
+        expect(await semaphore.tryAcquire()).toBe(null)
+        await all.release()
+      }
+      // The calls ask for one permit more than there is, so the last one must go without. A tryAcquire gives way to any request
+      // in the wait queue, so among the others, those calls come first.
+      const tryCount = below(permitsMax + 1)
+      const methods = Array.from({ length: permitsMax }, (_, call) => (call < tryCount ? 'tryAcquire' : 'acquire'))
+      const calls: Promise<Lease | null>[] = []
+      for (const method of [...methods, tryCount === 0 ? 'tryAcquire' : 'acquire'] as const) {
+        if (below(3) > 0) await sleep(host, below(60))
+        calls.push(semaphore[method]())
+      }
+      const leases = await Promise.all(calls.slice(0, -1))
+      expect(leases, `round ${round}`).not.toContain(null)
+      if (tryCount === 0) expect(await calls.at(-1), `round ${round}`).toBe(null)
+      await Promise.all(leases.map(async (lease) => lease?.release()))
+      await (await calls.at(-1))?.release()
     }
   }),
 )

@@ -1,56 +1,59 @@
-// What a client knows of its own requests at each semaphore: whether they had to wait, and their order.
+// What a client knows of its own requests at each semaphore: whether they had to wait, and their order. The client keeps this,
+// because programs often create a `Semaphore` for each call.
 
 import type { ZooKeeper } from '@tskeeper/client'
 import { rootClientOf } from '../nodes/directory.ts'
 
 /** A client remembers this many semaphores at which it had to wait. Forgetting one costs only a futile shortcut. */
 const CONTENDED_MAX = 1_000
-
-const contendedPaths = new WeakMap<ZooKeeper, Set<string>>()
-
-/**
- * Whether the client's last request at `path` had to wait. The next one then skips the shortcut, whose tentative permits would cost
- * requests and delay the first waiter. The client keeps this, because programs often create a `Semaphore` for each call.
- */
-export function isContended(zk: ZooKeeper, path: string): boolean {
-  return contendedPaths.get(rootClientOf(zk))?.has(zk.chroot + path) === true
-}
-
-/** Records the answer for `isContended`. */
-export function setContended(zk: ZooKeeper, path: string, hasWaited: boolean): void {
-  const paths = contendedPaths.get(rootClientOf(zk)) ?? new Set<string>()
-  contendedPaths.set(rootClientOf(zk), paths)
-  paths.delete(zk.chroot + path)
-  if (hasWaited) paths.add(zk.chroot + path)
-  const [oldest = ''] = paths
-  if (paths.size > CONTENDED_MAX) paths.delete(oldest)
-}
-
 const NOT_QUEUED = Promise.resolve(false)
 
-/** For each semaphore, the outcome of the client's latest request, until that request is granted, is in the wait queue or ends. */
-const latestOutcomes = new WeakMap<ZooKeeper, Map<string, Promise<boolean>>>()
+interface ClientRequests {
+  readonly contendedPaths: Set<string>
+  /** For each semaphore, the outcome of the latest request, until that request is granted, is in the wait queue or ends. */
+  readonly latestOutcomes: Map<string, Promise<boolean>>
+}
+
+const requestsByClient = new WeakMap<ZooKeeper, ClientRequests>()
 
 /**
- * A request's place among those of its client. A failed shortcut reaches the wait queue a round trip late, so the next request
- * must learn its outcome before it keeps permits or joins the wait queue. Disposing of it lets the next request go on.
+ * A request's place among those of its client. A request may need several round trips to get its permits or reach the wait queue,
+ * so the next one must learn its outcome before it keeps permits or joins the wait queue. Disposing of it lets the next one go on.
  */
 export class RequestOrder implements Disposable {
   /** Resolves when no earlier request is still on its way: to true if one of those went to the wait queue. */
   readonly isBehind: Promise<boolean>
+  readonly #requests: ClientRequests
+  readonly #path: string
+  readonly #outcome: Promise<boolean>
   #resolve: (isQueued: boolean | Promise<boolean>) => void = () => undefined
 
-  /** Like `isBehind`, for a request that takes no place because it never waits. */
-  static isAnyQueued(zk: ZooKeeper, path: string): Promise<boolean> {
-    return latestOutcomes.get(rootClientOf(zk))?.get(zk.chroot + path) ?? NOT_QUEUED
+  constructor(zk: ZooKeeper, path: string) {
+    this.#requests = requestsByClient.get(rootClientOf(zk)) ?? { contendedPaths: new Set(), latestOutcomes: new Map() }
+    requestsByClient.set(rootClientOf(zk), this.#requests)
+    this.#path = zk.chroot + path
+    const { latestOutcomes } = this.#requests
+    this.isBehind = latestOutcomes.get(this.#path) ?? NOT_QUEUED
+    this.#outcome = new Promise<boolean>((resolve) => (this.#resolve = resolve))
+    latestOutcomes.set(this.#path, this.#outcome)
+    void this.#outcome.then(() => this.#isLatest && latestOutcomes.delete(this.#path))
   }
 
-  constructor(zk: ZooKeeper, path: string) {
-    this.isBehind = RequestOrder.isAnyQueued(zk, path)
-    const [key, outcomes] = [zk.chroot + path, latestOutcomes.get(rootClientOf(zk)) ?? new Map<string, Promise<boolean>>()]
-    const outcome = new Promise<boolean>((resolve) => (this.#resolve = resolve))
-    latestOutcomes.set(rootClientOf(zk), outcomes.set(key, outcome))
-    void outcome.then(() => outcomes.get(key) === outcome && outcomes.delete(key))
+  /**
+   * Whether the client's last request had to wait. The next one then does not start with the shortcut, whose tentative permits
+   * would cost requests and delay the first waiter.
+   */
+  get isContended(): boolean {
+    return this.#requests.contendedPaths.has(this.#path)
+  }
+
+  /** Contention does not end while a later request is on its way, or the next shortcut could take the permits before it. */
+  setContended(hasWaited: boolean): void {
+    const paths = this.#requests.contendedPaths
+    if (hasWaited || this.#isLatest) paths.delete(this.#path)
+    if (hasWaited) paths.add(this.#path)
+    const [oldest = ''] = paths
+    if (paths.size > CONTENDED_MAX) paths.delete(oldest)
   }
 
   markQueued(): void {
@@ -59,5 +62,9 @@ export class RequestOrder implements Disposable {
 
   [Symbol.dispose](): void {
     this.#resolve(this.isBehind)
+  }
+
+  get #isLatest(): boolean {
+    return (this.#requests.latestOutcomes.get(this.#path) ?? this.#outcome) === this.#outcome
   }
 }

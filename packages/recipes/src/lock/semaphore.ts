@@ -39,7 +39,7 @@ import { acquireLease, tryAcquireLease } from './acquire-lease.ts'
 import { JointLease } from './joint-lease.ts'
 import { type Lease, NodeLease, releaseLeaseOnDispose, untilDoneOrAborted, withLease } from './lease.ts'
 import { createPermits, type SemaphoreLayout, type TentativePermits, tryShortcut } from './permit-shortcut.ts'
-import { isContended, RequestOrder, setContended } from './semaphore-requests.ts'
+import { RequestOrder } from './semaphore-requests.ts'
 
 /** Options of a semaphore. */
 export interface SemaphoreOptions extends AccessOptions, LayoutOptions {
@@ -71,7 +71,8 @@ const ACQUIRE = acquireOptionsRule(PERMITS, PERMITS_ADVICE, (value) => value ===
  * **Order.** A request in the wait queue is not overtaken, so small requests do not starve one for many permits. A client's requests
  * are served in the order of its calls, unless a lost connection or a hard quota makes it repeat one. Requests of different clients
  * are served in the order in which they join the wait queue. Joining can take a few round trips, in which another client's later
- * request may get ahead.
+ * request may get ahead. `tryAcquire` does not wait: if it meets another request, or has to create the semaphore's nodes first, it
+ * may return null while a later call succeeds.
  *
  * **Cost.** Free permits take one round trip while no request waits. After a request that had to wait, a client's `acquire` goes
  * straight to the wait queue, and its `tryAcquire` reads first, until a request passes without waiting.
@@ -84,7 +85,8 @@ const ACQUIRE = acquireOptionsRule(PERMITS, PERMITS_ADVICE, (value) => value ===
  * `<path>/leases/_c_<uuid>-lease-<number>` (`sole-lease-` if `permitsMax` is 1). With `{ layout: 'kazoo' }` that of kazoo's
  * Semaphore: the lock is at `<path>-__lock__`, and the leases are the children of `<path>`. A request may create its
  * permits' nodes before it knows that they are free, so for a moment there can be more nodes than holders. These can fill a
- * hard quota, so a request rejects with `QUOTA_EXCEEDED` only after it has tried for about two seconds.
+ * hard quota, so a request rejects with `QUOTA_EXCEEDED` only after it has tried for about two seconds. It keeps its place in the
+ * wait queue meanwhile, so if the quota stays full, waiters fail about two seconds apart.
  *
  * ```ts
  * const semaphore = new Semaphore(zk, '/printers', { permitsMax: 3 })
@@ -157,25 +159,29 @@ export class Semaphore {
     }
   }
 
-  /** Acquires the permits if they are available now. Returns null if they are taken, or if another request is being served. */
+  /**
+   * Acquires the permits if they are available now. Returns null if they are taken, or if another request is being served. That
+   * may be a concurrent call for more permits than are free, so calls of different sizes can all return null.
+   */
   async tryAcquire(options: WaitOptions & { readonly permits?: number } = {}): Promise<Lease | null> {
     const permits = this.#checkPermits(options.permits ?? 1)
     return withRecipeTimeout(this.#zk, `asking for ${this.path}`, options, async (signal) => {
       await untilConnected(this.#zk, signal)
-      const isBehind = RequestOrder.isAnyQueued(this.#zk, this.path)
-      if (isContended(this.#zk, this.path)) {
+      using order = new RequestOrder(this.#zk, this.path)
+      if (order.isContended) {
         // A server that lags could still show permits that were released before this call.
         await retryAcrossSessions(this.#zk, signal, () => this.#zk.sync(this.path))
         if (!(await this.#isAvailable(permits, signal))) return null
       }
-      const tentative = await this.#tryShortcut(permits, isBehind, signal)
-      setContended(this.#zk, this.path, !tentative.isGranted)
+      const tentative = await this.#tryShortcut(permits, order.isBehind, signal)
+      order.setContended(!tentative.isGranted)
       if (tentative.isGranted) return this.#hold(tentative.nodes, signal, tentative.names)
-      await unlessAborted(signal, Promise.all([isBehind, ...tentative.nodes.map(deleteContender)]))
+      await unlessAborted(signal, Promise.all(tentative.nodes.map(deleteContender)))
       // Concurrent calls can all fail because of each other's nodes. So a call gives up only on what it reads after it has deleted
       // its own, and the last one finds the permits free.
       while (await this.#isAvailable(permits, signal)) {
-        const lease = await this.#retryAtQuota(signal, () => this.#tryInTurn(permits, signal))
+        await unlessAborted(signal, order.isBehind)
+        const lease = await this.#retryAtQuota(signal, () => this.#tryInTurn(permits, order, signal))
         if (lease !== null) return lease
       }
       return null
@@ -224,12 +230,12 @@ export class Semaphore {
   }
 
   /** Takes the permits through the wait queue, unless that means waiting. */
-  async #tryInTurn(permits: number, signal: AbortSignal): Promise<Lease | null> {
+  async #tryInTurn(permits: number, order: RequestOrder, signal: AbortSignal): Promise<Lease | null> {
     const turn = await tryAcquireLease(this.#zk, this.#layout.requests, blockedByPredecessor, { signal })
     if (turn === null) return null
     await using _ = releaseLeaseOnDispose(turn, signal)
     if ((await this.#countTaken(signal)) + permits > this.permitsMax) return null
-    setContended(this.#zk, this.path, false)
+    order.setContended(false)
     return await this.#takeInTurn(permits, turn, signal).catch((error: unknown) => {
       if (error instanceof PlaceLostError) return null
       throw error
@@ -242,13 +248,13 @@ export class Semaphore {
     cancellation.lastSeenWaitQueue = null
     cancellation.isHeadWaiting = true
     using order = new RequestOrder(this.#zk, this.path)
-    const tentative = isContended(this.#zk, this.path) ? NO_PERMITS : await this.#tryShortcut(permits, order.isBehind, signal)
+    const tentative = order.isContended ? NO_PERMITS : await this.#tryShortcut(permits, order.isBehind, signal)
     if (tentative.isGranted) return this.#hold(tentative.nodes, signal, tentative.names)
     const { turn, hasWaited: hasQueued } = await this.#untilTurn(tentative.nodes, order, signal)
     await using _ = releaseLeaseOnDispose(turn, signal)
     return await this.#retryAtQuota(signal, async () => {
       const hasWaited = await this.#untilPermitsFree(permits, turn.signal, cancellation)
-      setContended(this.#zk, this.path, hasQueued || hasWaited)
+      order.setContended(hasQueued || hasWaited)
       return this.#takeInTurn(permits, turn, signal)
     })
   }
@@ -264,8 +270,8 @@ export class Semaphore {
     const withdraw = (): void => {
       for (const node of placeholders.splice(0)) deleteContenderLater(node)
     }
-    if (isContended(this.#zk, this.path)) withdraw()
-    setContended(this.#zk, this.path, true)
+    if (order.isContended) withdraw()
+    order.setContended(true)
     let hasWaited = false
     const onPredecessor = (): boolean => {
       withdraw()
