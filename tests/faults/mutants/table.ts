@@ -173,7 +173,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'server-name-not-verified',
     file: TLS,
     text: 'if (tls.isServerNameChecked)',
-    replacement: 'if (tls.isServerNameChecked && isIP(host) !== 0)',
+    replacement: 'if (tls.isServerNameChecked && host === address)',
     finder: { file: TLS_TESTS, tests: /dialled by name/ },
     failure: CONNECTS,
   },

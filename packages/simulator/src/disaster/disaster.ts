@@ -11,6 +11,7 @@ import { Violation } from '../invariants/violation.ts'
 import { detachProbe } from '../probe/state-observer.ts'
 import { type BackupCommands, backupCommandsOf, toAsyncChunks } from '../run/backup-operator.ts'
 import { Ensemble } from '../run/ensemble.ts'
+import { removeClusterId } from '../run/foreign-cluster-disks.ts'
 import { scenarioWithFeatures } from '../scenario/generator.ts'
 import { Machine } from '../world/machine.ts'
 import type { ServerNode } from '../world/server-node.ts'
@@ -106,7 +107,11 @@ class Disaster {
     )
       this.failedCount++
     await this.checkZxids(lostZxid)
-    if (survivor !== null) this.world.after(0, () => survivor.machine.isUp || survivor.start())
+    if (survivor !== null && !survivor.machine.isUp) {
+      // A disk with the lost cluster's ID never reaches the leader. One without an ID, such as Apache's, is refused only for its epoch.
+      if (random.next() < 0.5) removeClusterId(survivor.disk.disk)
+      this.world.after(0, () => survivor.start())
+    }
     for (const program of this.programs) this.link(program, 'mend')
     await this.checkBeliefs()
     this.keptCount = this.programs.filter(({ expiryCount }, index) => expiryCount === expiries[index]).length

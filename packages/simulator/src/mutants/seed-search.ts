@@ -85,7 +85,7 @@ export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...feat
   'promoted-stores-nothing': [617, 'reconfigure', 'unlogged-observers', 'aimed'],
   'skips-before-commit': [13],
   'lost-range-resumes': [5],
-  'survivor-joins': [2],
+  'survivor-joins': [3],
   'fuzzy-backup': [651, 'restore', 'slices'],
   'restore-keeps-sessions': [507, 'restore', 'ephemerals'],
   'own-limit-only': [2215, 'request-limits', 'large'],

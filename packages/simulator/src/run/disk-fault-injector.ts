@@ -13,7 +13,7 @@ import type { World } from '../world/world.ts'
 import type { Ensemble } from './ensemble.ts'
 import type { FaultConditionTracker } from './fault-conditions.ts'
 import { type CorruptionFault, corruptFiles, corruptionsOf } from './file-corruption.ts'
-import type { ForeignClusterDisks } from './foreign-cluster-disks.ts'
+import { type ForeignClusterDisks, removeClusterId } from './foreign-cluster-disks.ts'
 import { StandaloneExMember } from './standalone-ex-member.ts'
 
 export type DiskFault =
@@ -157,7 +157,7 @@ export class DiskFaultInjector {
       case 'foreign-disk': {
         const epoch = Math.max(0, Math.min(invariants.history.lastEpoch + fault.epochsAhead, foreign.length - 1))
         const disk = (foreign[epoch] as MemoryDisk).clone()
-        if (fault.hasNoId === true) for (const name of ['historyId', 'diskRecord']) disk.remove(`/data/version-2/${name}`)
+        if (fault.hasNoId === true) removeClusterId(disk)
         return [{ node, origin: 'foreign', disk }]
       }
       case 'copied-disk': {

@@ -115,3 +115,8 @@ function scenarioOf(voterCount: number): Scenario {
     calmMs: 0,
   }
 }
+
+/** Makes a disk look like one of Apache's server, which stores no cluster ID. */
+export function removeClusterId(disk: MemoryDisk): void {
+  for (const name of ['historyId', 'diskRecord']) disk.remove(`/data/version-2/${name}`)
+}
