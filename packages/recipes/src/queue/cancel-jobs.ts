@@ -32,8 +32,10 @@ interface QueueLocation {
   readonly path: string
 }
 
-interface JobQueue extends QueueLocation {
+export interface JobQueue extends QueueLocation {
   readonly acl: readonly Acl[]
+  /** What the last transaction found. A wrong guess costs a round trip. */
+  hasClaimsDirectory: boolean
 }
 
 export async function cancelJobs(queue: JobQueue, jobs: JobSelector, signal: AbortSignal): Promise<boolean> {
@@ -168,11 +170,11 @@ async function replace(
   // Create and delete the claim node twice. If it were done once, idle consumers would mistake a cancel plus a put for a finished job:
   // see `EntryProbe`.
   const claiming = [...within(`${claims}/${name}`), ...within(`${claims}/${name}`)]
-  for (let hasDirectory = true; ; ) {
+  for (;;) {
     const operations: TransactionOperation[] = [
       { type: 'delete', path: `${entriesOf(queue)}/${name}` },
       // A missing directory exists only during the transaction, so it needs no quota of its own, and its ACL does not matter.
-      ...(hasDirectory ? claiming : within(claims, claiming)),
+      ...(queue.hasClaimsDirectory ? claiming : within(claims, claiming)),
       ...(successor === null ? [] : [successor]),
     ]
     const commit = (): Promise<unknown> =>
@@ -189,7 +191,7 @@ async function replace(
       // A client that may not delete the directory leaves it behind.
       if (error.code === 'NO_AUTH' && isAtDirectory) await ensureDirectory(zk, claims, acl, signal)
       else if (error.code !== 'NO_NODE' && error.code !== 'NODE_EXISTS') throw error
-      hasDirectory = isAtDirectory
+      queue.hasClaimsDirectory = isAtDirectory
     }
   }
 }

@@ -9,7 +9,7 @@ import { retryAcrossSessions } from '../session/retry.ts'
 import { type Codec, encodeForWrite } from '../value/codec.ts'
 import { Acknowledgements } from './acknowledgements.ts'
 import { readBacklog } from './backlog-cache.ts'
-import { cancelJobs, endDelay, type JobSelector } from './cancel-jobs.ts'
+import { cancelJobs, endDelay, type JobQueue, type JobSelector } from './cancel-jobs.ts'
 import { Consumer, type JobHandler, type ProcessOptions } from './consumer.ts'
 import { EntryClaimer } from './entry-claimer.ts'
 import { deduplicationKeyPrefix, type EntryName, entryNamePrefix } from './entry-name.ts'
@@ -82,6 +82,7 @@ export class EntryQueue<T = NoCodec> {
   readonly #codec: Codec<T> | undefined
   readonly #claimer: EntryClaimer
   readonly #taker: EntryTaker
+  readonly #jobs: JobQueue
 
   /** With `isRankTime`, the rank of an entry is the time from which it may be taken. */
   constructor(zk: ZooKeeper, path: string, options: QueueOptions<T>, isRankTime = false) {
@@ -93,6 +94,7 @@ export class EntryQueue<T = NoCodec> {
     this.#entries = `${path}/${layouts.ENTRIES_DIRECTORY}`
     this.#claims = `${path}/${layouts.CLAIMS_DIRECTORY}`
     this.#acl = aclFromOptions(options)
+    this.#jobs = { zk, path: this.path, acl: this.#acl, hasClaimsDirectory: true }
     this.#codec = options.codec
     this.pause = new QueuePause(zk, path, this.#acl)
     this.limits = new QueueLimiter(zk, path, this.#acl)
@@ -130,14 +132,14 @@ export class EntryQueue<T = NoCodec> {
   }
 
   cancel(jobs: JobSelector, options: WaitOptions | undefined): Promise<boolean> {
-    const queue = { zk: this.zk, path: this.path, acl: this.#acl }
-    return withRecipeTimeout(this.zk, `cancelling a job of ${this.path}`, options, (signal) => cancelJobs(queue, jobs, signal))
+    return withRecipeTimeout(this.zk, `cancelling a job of ${this.path}`, options, (signal) =>
+      cancelJobs(this.#jobs, jobs, signal),
+    )
   }
 
   runNow(job: string | null, options: WaitOptions | undefined): Promise<boolean> {
-    const queue = { zk: this.zk, path: this.path, acl: this.#acl }
     return withRecipeTimeout(this.zk, `ending the delay of a job of ${this.path}`, options, (signal) =>
-      endDelay(queue, job, (entry) => this.dueMs(entry), signal),
+      endDelay(this.#jobs, job, (entry) => this.dueMs(entry), signal),
     )
   }
 
