@@ -75,8 +75,8 @@ function incidentDrafts(entries: readonly ServerEntry[]): Map<ServerTrouble, Dra
       drafts.set(incident, leaderless.event)
       continue
     }
-    // No journal records a kill, but the other members may have noticed it.
-    const timeMs = type === 'killed' ? (leaderLossMs(incident, incidents, joins) ?? clientMoveMs(incident, entries)) : fromMs
+    // No journal records a kill, but the followers of a leader notice it.
+    const timeMs = type === 'killed' ? leaderLossMs(incident, incidents, joins) : fromMs
     const event = draft(timeMs === null ? { ...kind, isUndated: true } : kind, timeMs ?? fromMs + 1, server ?? 0)
     if (type === 'no leader') leaderless = { event, toMs }
     drafts.set(incident, event)
@@ -98,20 +98,6 @@ function leaderLossMs(
     (each) => each.type === 'no leader' && each.fromMs > fromMs && (each.toMs ?? electedMs) >= electedMs,
   )
   return loss !== undefined && loss.fromMs < Math.min(toMs ?? electedMs, electedMs) ? loss.fromMs - 1 : null
-}
-
-/** The moment before the first client of a killed server resumed its session at another member. Null if none did. */
-function clientMoveMs({ server, fromMs, toMs }: ServerTrouble, entries: readonly ServerEntry[]): number | null {
-  const sessions = new Set<string>()
-  for (const entry of entries) {
-    if (toMs !== null && entry.ms >= toMs) break
-    const isOwn = entry.writer === server
-    if (isOwn && entry.event === 'start') sessions.clear()
-    else if (isOwn && entry.event === 'gone') sessions.delete(entry.session)
-    else if (isOwn && entry.event === 'connected') sessions.add(entry.session)
-    else if (entry.event === 'connected' && sessions.delete(entry.session) && entry.ms > fromMs) return entry.ms - 1
-  }
-  return null
 }
 
 /** Drops the brief "no leader" period of a server that is shutting down, which is not a separate outage. */

@@ -72,23 +72,6 @@ test('a killed leader comes before the election of its successor, and after earl
   ])
 })
 
-const resumed = (second: number): ServerEntry =>
-  at(second, 1, { event: 'connected', ...CLIENT, users: [], isNew: false, timeoutMs: 10_000 })
-
-test.each<readonly [string, ServerEntry[], number | 'undated']>([
-  ['its client moved to another member', [resumed(150)], 149_999],
-  ['no member noticed', [], 'undated'],
-  ['its client had left before', [gone(100, 'client'), resumed(150)], 'undated'],
-  ['its client had moved before', [resumed(90), resumed(150)], 'undated'],
-  ['its client moved after the restart', [resumed(210)], 'undated'],
-])('the time of a killed follower if %s', (_, others, expected) => {
-  const entries = [...BEGINNING, ...others, RESTART].sort((left, right) => left.ms - right.ms)
-  const { events } = ensembleEvents({ past: PAST, entries, sinceMs: 0, tickTimeMs: 2000 })
-  expect(events.flatMap((event) => (event.type === 'killed' ? [event.isUndated ? 'undated' : event.timeMs] : []))).toEqual([
-    expected,
-  ])
-})
-
 test('a pause that several timers have recorded is one event', () => {
   const paused = (second: number, writer: number, durationMs: number): ServerEntry =>
     at(second, writer, { event: 'paused', durationMs })
