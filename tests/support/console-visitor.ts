@@ -43,6 +43,8 @@ export class ConsoleVisitor {
       const sent = { ...(this.#cookie === '' ? {} : { Cookie: this.#cookie }), ...headers }
       const send = this.#base.protocol === 'https:' ? secureRequest : request
       const outgoing = send(new URL(path, this.#base), { method, headers: sent, ca: this.#authority }, (reply) => {
+        // Unlike a browser, a visitor ignores the deletion of its cookie.
+        this.#cookie = /^[^=]+=[^;]+/.exec(reply.headers['set-cookie']?.[0] ?? '')?.[0] ?? this.#cookie
         let text = ''
         reply.setEncoding('utf8')
         reply.on('data', (chunk: string) => (text += chunk))
@@ -62,8 +64,14 @@ export class ConsoleVisitor {
   async signIn(password: string = this.token): Promise<this> {
     const reply = await this.post('sign-in', { password })
     if (reply.status !== 200) throw new Error(`cannot sign in: ${reply.text}`)
-    this.#cookie = reply.headers['set-cookie']?.[0]?.split(';')[0] ?? ''
     return this
+  }
+
+  /** Another visitor with the same cookie. HTTP only. */
+  copy(): ConsoleVisitor {
+    const copy = new ConsoleVisitor(this.#base.href)
+    copy.#cookie = this.#cookie
+    return copy
   }
 
   /** Switches to the server's new port after a restart, and keeps the cookie. Outside of tests the port does not change. */

@@ -158,6 +158,36 @@ test.each([PASSWORD, 'outdated'])('pasting the token %s keeps the user and the d
   expect(await page.getByLabel('New data').inputValue()).toBe('my draft')
 })
 
+test('a pasted token ends the live feed, which reconnects without reporting an outage', async () => {
+  const { page } = await open('about:blank')
+  // Signals the first sample, and records every alert, however brief.
+  await page.addInitScript(`
+    window.alerts = []
+    new MutationObserver(() => alerts.push(...[...document.querySelectorAll('[role=alert]')].map((each) => each.textContent)))
+      .observe(document, { childList: true, subtree: true })
+    window.EventSource = class extends EventSource {
+      constructor(url) { super(url); this.addEventListener('sample', () => console.log('sample')) }
+    }`)
+  const sampled = page.waitForEvent('console', (message) => message.text() === 'sample')
+  await page.goto(`${urlOf(1)}#token=${PASSWORD}`)
+  await sampled
+  await Promise.all([page.waitForResponse(/api\/live/), page.goto(`${urlOf(1)}#token=${PASSWORD}`)])
+  expect(await page.evaluate('alerts')).toEqual([])
+})
+
+test('a request with the cookie that a sign-in has replaced is repeated, and the draft stays', async () => {
+  const stage = await openWithDraft()
+  const { page } = stage
+  const refusal = { status: 401, json: { error: 'signed out', message: 'Sign in to see this.' } }
+  await page.route('**/api/configuration*', (route) => route.fulfill(refusal), { times: 1 })
+  await Promise.all([
+    page.waitForResponse((reply) => reply.url().includes('api/configuration') && reply.ok()),
+    stage.open('#/configuration'),
+  ])
+  await stage.open('#/tree/vault/gold')
+  expect(await page.getByLabel('New data').inputValue()).toBe('my draft')
+})
+
 test('the links to another member and back keep the user', async () => {
   const stage = await openAsApp()
   const { page } = stage
@@ -171,7 +201,9 @@ test('the links to another member and back keep the user', async () => {
 
 test('removing the users discards the draft', async () => {
   const { page } = await openWithDraft()
-  for (const name of ['Reading as app', 'Remove all users', 'Close']) await click(page, name)
+  await click(page, 'Reading as app')
+  await page.getByText(/Users are added per member.* on this member only/).waitFor()
+  for (const name of ['Remove all users', 'Close']) await click(page, name)
   await expectNoDraft(page)
 })
 

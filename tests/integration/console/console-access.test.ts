@@ -93,6 +93,51 @@ test('a sign-in expires after twelve idle hours and a pass after a minute, and a
   expect(await statusOf(idle)).toBe(401)
 })
 
+test.each(['password', 'pass'])(
+  'a sign-in by %s moves the users to a new cookie, and ends the old one for good',
+  async (kind) => {
+    await using server = await ServerFixture.start(PROPERTIES)
+    const visitor = await new ConsoleVisitor(server.consoleUrl).signIn(PASSWORD)
+    const copy = visitor.copy()
+    await visitor.post('identity', { user: 'app', password: 'secret' })
+    await visitor.signIn(kind === 'pass' ? await passFor(visitor, server.consoleUrl) : PASSWORD)
+    expect(await visitor.read('visit')).toMatchObject({ identities: [{ user: 'app' }] })
+    expect(await statusOf(copy)).toBe(401)
+    await server.restart()
+    for (const each of [visitor, copy]) each.follow(server.consoleUrl)
+    expect([await statusOf(visitor), await statusOf(copy)]).toEqual([200, 401])
+  },
+)
+
+test("the pass of another sign-in ends the browser's session, and gets none of its users", async () => {
+  await using server = await ServerFixture.start(PROPERTIES)
+  const visitor = await new ConsoleVisitor(server.consoleUrl).signIn(PASSWORD)
+  const colleague = await new ConsoleVisitor(server.consoleUrl).signIn(PASSWORD)
+  await visitor.post('identity', { user: 'app', password: 'secret' })
+  const copy = visitor.copy()
+  await visitor.signIn(await passFor(colleague, server.consoleUrl))
+  expect(await visitor.read('visit')).toMatchObject({ identities: [] })
+  expect(await statusOf(copy)).toBe(401)
+})
+
+test.each(['http', 'https'])('use renews a cookie from %s, so that an old sign-in survives a restart', async (scheme) => {
+  const real = nodeRuntime().clock
+  let aheadMs = 0
+  const clock = { nowMs: () => real.nowMs() + aheadMs, monotonicMs: () => real.monotonicMs() + aheadMs }
+  await using server = await ServerFixture.start(PROPERTIES, { runtime: { clock } })
+  const visitor = new ConsoleVisitor(server.consoleUrl)
+  await visitor.post('sign-in', { password: PASSWORD }, { Origin: `${scheme}://${visitor.host}` })
+  for (let round = 0; round < 3; round++) {
+    aheadMs += 11 * HOUR_MS
+    const { status, headers } = await visitor.ask('api/visit')
+    expect([status, headers['set-cookie']?.[0]?.endsWith('; Secure')]).toEqual([200, scheme === 'https'])
+    if (round === 0) continue
+    await server.restart()
+    visitor.follow(server.consoleUrl)
+  }
+  expect(await statusOf(visitor)).toBe(200)
+})
+
 test('over HTTPS the cookie is marked as secure, and a sign-out reaches the other member', async () => {
   const authority = keyFile('authority.pem')
   const tls = { 'ssl.quorum.keyStore.location': keyFile('server.pem'), 'ssl.quorum.trustStore.location': authority }

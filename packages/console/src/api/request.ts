@@ -20,6 +20,9 @@ export class RequestError extends Error {
 /** Called when the server reports that the user is signed out. */
 let onSignedOut = (): void => {}
 
+/** Settles when this tab's latest sign-in has its reply. */
+let signingIn: Promise<unknown> = Promise.resolve()
+
 export function setSignedOutHandler(callback: () => void): void {
   onSignedOut = callback
 }
@@ -34,15 +37,17 @@ export function apiGet<Reply>(
 }
 
 export function apiPost<Reply>(name: string, body: object = {}, signal: AbortSignal | null = null): Promise<Reply> {
-  return send(`api/${name}`, {
+  const reply = send<Reply>(`api/${name}`, {
     method: 'POST',
     headers: { 'Content-Type': 'application/json' },
     body: JSON.stringify(body),
     signal,
   })
+  if (name === 'sign-in') signingIn = reply.catch(() => {})
+  return reply
 }
 
-async function send<Reply>(url: string, options: RequestInit): Promise<Reply> {
+async function send<Reply>(url: string, options: RequestInit, mayRepeat = url !== 'api/sign-in'): Promise<Reply> {
   let response: Response
   try {
     response = await fetch(url, options)
@@ -52,6 +57,8 @@ async function send<Reply>(url: string, options: RequestInit): Promise<Reply> {
   const reply = (await response.json().catch(() => null)) as Reply | Refusal | null
   if (response.ok && reply !== null) return reply as Reply
   const refusal = reply as Refusal | null
+  // A sign-in, also in another tab, may have replaced the cookie while this request was under way.
+  if (refusal?.error === 'signed out' && mayRepeat) return signingIn.then(() => send(url, options, false))
   if (refusal?.error === 'signed out') onSignedOut()
   throw new RequestError(refusal?.error ?? null, refusal?.message ?? `The server responded with status ${response.status}.`)
 }

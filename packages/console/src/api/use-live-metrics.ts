@@ -65,7 +65,12 @@ class Feed {
     on('history', ({ samples }) => ({ samples }))
     on('sample', (sample, { samples }) => ({ samples: [...samples, sample].slice(-SAMPLES_MAX) }))
     on('overview', (overview) => ({ overview }))
-    source.addEventListener('error', () => this.lose())
+    // A new sign-in also ends the stream, so the end of one that has worked is no outage until a new one fails.
+    let hasWorked = false
+    source.addEventListener('sample', () => {
+      hasWorked = true
+    })
+    source.addEventListener('error', () => (hasWorked ? this.reconnect() : this.lose()))
   }
 
   close(): void {
@@ -85,16 +90,19 @@ class Feed {
     this.source = null
   }
 
-  /** EventSource does not report why it failed. An ordinary request detects whether the user has been signed out. */
   private lose(): void {
     this.drop()
     if (!this.isWanted) return
     this.update(() => ({ isConnected: false, overview: null }))
-    this.retry = setTimeout(() => {
-      apiGet('visit', {}, AbortSignal.timeout(SILENCE_MS_MAX)).then(
-        () => (this.isWanted ? this.open() : undefined),
-        () => this.lose(),
-      )
-    }, RETRY_MS)
+    this.retry = setTimeout(() => this.reconnect(), RETRY_MS)
+  }
+
+  /** EventSource does not report why it failed. An ordinary request detects whether the user has been signed out. */
+  private reconnect(): void {
+    this.drop()
+    apiGet('visit', {}, AbortSignal.timeout(SILENCE_MS_MAX)).then(
+      () => (this.isWanted ? this.open() : undefined),
+      () => this.lose(),
+    )
   }
 }

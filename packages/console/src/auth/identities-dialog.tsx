@@ -48,7 +48,12 @@ export function IdentitiesDialog({ visit, onChanged }: ReadersDialogProps): JSX.
           </button>
         </CredentialsForm>
         {problem !== null && <p class="problem-box">{problem}</p>}
-        <p class="hint">Enter a digest user, or a SASL user from the server's JAAS file. A wrong digest password is accepted, but grants no access. Signing out, or removing the users, discards their passwords and your unsaved edits.</p>
+        <p class="hint">Enter a digest user, or a SASL user from the server's JAAS file. A wrong digest password is accepted, but grants no access.</p>
+        <p class="hint">
+          {visit.serverId === null
+            ? 'Removing the users, or signing out, discards their passwords and your unsaved edits.'
+            : 'Users are added per member. Removing them discards your unsaved edits, and their passwords on this member only. To remove them on all members, sign out.'}
+        </p>
         <footer>
           {visit.identities.length > 0 && (
             <button type="button" onClick={() => send('forget-identities', {}, onChanged)}>

@@ -60,6 +60,16 @@ export class ConsoleSessions {
     return session
   }
 
+  /** Ends the session `oldId`, if any, and adds one with a new id. Within one sign-in, the users move to the new session. */
+  replace(oldId: string, signInId?: string): ConsoleSession {
+    const old = this.find(oldId)
+    if (old !== null) this.end(old)
+    const session = this.add(signInId ?? old?.signInId)
+    if (old?.signInId !== session.signInId) return session
+    const { identities, credentials, usersRemovedMs } = old
+    return Object.assign(session, { identities, credentials, usersRemovedMs })
+  }
+
   /** Looks up a session by the id in its cookie and renews it. Returns null if it is unknown or expired. */
   find(id: string): ConsoleSession | null {
     const session = this.sessions.get(id)

@@ -113,7 +113,11 @@ export class Console {
     const handle = this.calls[name]
     if (handle === undefined) throw new Refused('bad request', `Unknown console call: ${name}.`)
     const call = { consoleSession, query, body, remoteAddress: clientAddress(request, this.deps), ended }
-    return method === 'GET' ? this.whileEntitled(handle, call, name !== 'GET live') : handle(call)
+    if (method !== 'GET') return handle(call)
+    // Only reads renew the cookie. They fail if a sign-in replaces the session meanwhile, so they cannot bring its cookie back.
+    const answer = await this.whileEntitled(handle, call, name !== 'GET live')
+    const cookie = await this.signIn.renewedCookie(request, consoleSession)
+    return cookie === null ? answer : { ...answer, headers: { ...answer.headers, 'Set-Cookie': cookie } }
   }
 
   /**

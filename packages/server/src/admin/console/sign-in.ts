@@ -13,6 +13,10 @@ import type { SignedToken, TokenSigner } from './token-signer.ts'
 const COOKIE_PREFIX = 'tskeeper-console-'
 /** How long a sign-in token for another member is valid. Browsers use it at once, but the members' clocks may differ. */
 const PASS_MS_MAX = 60_000
+/** A cookie in use is signed again at this age. */
+const RENEWAL_MS = 60_000
+/** Ends the value of a `Secure` cookie. A renewal cannot tell the scheme otherwise, because a GET request has no `Origin`. */
+const SECURE_MARK = '~secure'
 
 export class SignIn {
   private readonly deps: ConsoleDeps
@@ -39,7 +43,7 @@ export class SignIn {
 
   async findSession(request: HttpRequest): Promise<ConsoleSession | null> {
     const { consoleSessions, signOuts } = this.deps
-    const cookie = cookiesOf(request).get(cookieName(request)) ?? ''
+    const cookie = ownCookie(request)
     const known = consoleSessions.find(sessionIdIn(cookie))
     if (known !== null || this.signer === null || cookie === '') return known
     const token = await this.readCookie(cookie)
@@ -58,8 +62,8 @@ export class SignIn {
 
   /** Returns null unless the cookie is correctly signed and has not expired. */
   private async readCookie(cookie: string): Promise<SignedToken | null> {
-    const id = sessionIdIn(cookie)
-    const token = await this.signer?.read('session', cookie.slice(id.length + 1), CONSOLE_SESSION_IDLE_MS_MAX)
+    const [id = '', signed = ''] = cookie.split('~')
+    const token = await this.signer?.read('session', signed, CONSOLE_SESSION_IDLE_MS_MAX)
     return token?.subject === id ? token : null
   }
 
@@ -71,8 +75,9 @@ export class SignIn {
     return isForThisHost && !(await this.isRevoked(pass)) ? pass : null
   }
 
-  private isRevoked({ signInId, writtenMs }: SignedToken): Promise<boolean> {
-    return this.deps.signOuts.has(signInId, writtenMs)
+  private async isRevoked({ subject, signInId, writtenMs }: SignedToken): Promise<boolean> {
+    const { signOuts } = this.deps
+    return (await signOuts.has(subject, writtenMs)) || signOuts.has(signInId, writtenMs)
   }
 
   /** The sign-in that the browser already has, here or at another member on this host. */
@@ -86,12 +91,15 @@ export class SignIn {
     return undefined
   }
 
-  /** A browser that is already signed in keeps its session, and so the users that it has added. */
-  private async sessionFor(request: HttpRequest, pass: SignedToken | null): Promise<ConsoleSession> {
-    const { consoleSessions } = this.deps
-    const known = consoleSessions.find(sessionIdIn(cookiesOf(request).get(cookieName(request)) ?? ''))
-    if (known !== null && (pass === null || pass.signInId === known.signInId)) return known
-    return consoleSessions.add(pass?.signInId ?? (await this.existingSignInId(request)))
+  /** A sign-in always changes the session id, so that a copy of the old cookie gains nothing from it (session fixation). */
+  private async replaceSession(request: HttpRequest, pass: SignedToken | null): Promise<ConsoleSession> {
+    const { consoleSessions, signOuts } = this.deps
+    const oldId = sessionIdIn(ownCookie(request))
+    const isKnown = consoleSessions.find(oldId) !== null
+    // If the write fails, a restart revives the old session, but without users.
+    if (isKnown && this.signer !== null) await signOuts.add(oldId).catch(() => {})
+    if (pass !== null && (await this.isRevoked(pass))) throw new Refused('signed out', 'You have signed out meanwhile.')
+    return consoleSessions.replace(oldId, pass?.signInId ?? (isKnown ? undefined : await this.existingSignInId(request)))
   }
 
   async signIn(request: HttpRequest, password: string): Promise<{ consoleSession: ConsoleSession; cookie: string }> {
@@ -106,13 +114,25 @@ export class SignIn {
       throw new Refused('wrong password', 'This is not the password.')
     }
     this.passwordThrottle.forget(remoteAddress)
-    const consoleSession = await this.sessionFor(request, pass)
-    const { id, signInId } = consoleSession
+    const consoleSession = await this.replaceSession(request, pass)
     // A proxy may terminate TLS, so take the scheme from the browser's `Origin`.
-    const isEncrypted = request.header('origin')?.startsWith('https:') === true
-    const signature = this.signer === null ? '' : `~${await this.signer.write('session', id, signInId)}`
-    const cookie = `${cookieName(request)}=${id}${signature}; Path=/console; HttpOnly; SameSite=Strict${isEncrypted ? '; Secure' : ''}`
-    return { consoleSession, cookie }
+    const isSecure = request.header('origin')?.startsWith('https:') === true
+    return { consoleSession, cookie: await this.writeCookie(request, consoleSession, isSecure) }
+  }
+
+  /** The `Set-Cookie` value that tells a restarted server that the session was in use. Null if none is due. */
+  async renewedCookie(request: HttpRequest, consoleSession: ConsoleSession): Promise<string | null> {
+    if (this.signer === null) return null
+    const cookie = ownCookie(request)
+    const token = await this.readCookie(cookie)
+    if (token !== null && this.deps.runtime.clock.nowMs() - token.writtenMs < RENEWAL_MS) return null
+    return this.writeCookie(request, consoleSession, cookie.endsWith(SECURE_MARK))
+  }
+
+  private async writeCookie(request: HttpRequest, { id, signInId }: ConsoleSession, isSecure: boolean): Promise<string> {
+    const signed = await this.signer?.write('session', id, signInId)
+    const value = signed === undefined ? id : `${id}~${signed}${isSecure ? SECURE_MARK : ''}`
+    return `${cookieName(request)}=${value}; Path=/console; HttpOnly; SameSite=Strict${isSecure ? '; Secure' : ''}`
   }
 
   /** Ends the sign-in at all members. `cookie` is the `Set-Cookie` value that deletes the cookie. */
@@ -146,6 +166,10 @@ function cookieName(request: HttpRequest): string {
 function cookiesOf(request: HttpRequest): Map<string, string> {
   const pairs = (request.header('cookie') ?? '').split(';').map((pair) => pair.trim().split('='))
   return new Map(pairs.flatMap(([name = '', value = '']) => (name.startsWith(COOKIE_PREFIX) ? [[name, value]] : [])))
+}
+
+function ownCookie(request: HttpRequest): string {
+  return cookiesOf(request).get(cookieName(request)) ?? ''
 }
 
 function sessionIdIn(cookie: string): string {

@@ -1,5 +1,5 @@
 // The record of ended sign-ins. A signed cookie outlives its session and the server's process, so a sign-out is kept in a file
-// until the cookie has expired.
+// until the cookie has expired. The id of a session that a new sign-in has replaced is kept in the same way.
 
 import { writeFileAtomicallyJob } from '@tskeeper/storage/disk/atomic-file'
 import type { Disk } from '@tskeeper/storage/disk/disk'
