@@ -1,7 +1,8 @@
 // Picks the entries that a consumer claims next.
 //
-// They come in the queue's order, with one exception. Jobs that keep failing return to their old positions again and again, and could
+// They come in the queue's order, with two exceptions. Jobs that keep failing return to their old positions again and again, and could
 // take all of a consumer's time. So after such a failure the other entries go first, for as long as the failed attempt has taken.
+// And a job that could not be moved also keeps its position, where it could use up a rate. So it waits as if it were at the queue's end.
 
 import type { ZooKeeper } from '@tskeeper/client'
 import { layouts } from '../argument-rules.ts'
@@ -23,14 +24,25 @@ export interface PickedEntries {
   readonly hasDeferred: boolean
 }
 
+/** An entry that could not be moved. */
+interface PassedOver {
+  /** Until when `pick` skips it. */
+  readonly untilMs: number
+  /** After that, it yields to all other entries until `#claimCount` has this value. */
+  readonly untilClaimCount: number
+}
+
 export class EntryPicker {
   readonly #zk: ZooKeeper
   readonly #isRankTime: boolean
-  /** Entries that could not be moved. Maps each name to the time until which `pick` skips it. */
-  readonly #passedOver = new Map<string, number>()
+  readonly #passedOver = new Map<string, PassedOver>()
   /** For each priority, when repeatedly failing jobs stop yielding to other jobs: at the first claim of that priority after this time. */
   readonly #turns = new Map<number, number>()
   #hasClaimed = false
+  /** The number of claims of entries that were not passed over. */
+  #claimCount = 0
+  /** The number of entries at the last `pick`. */
+  #backlogSize = 0
 
   /** With `isRankTime`, an entry's `rank` is its due time instead of its priority. */
   constructor(zk: ZooKeeper, isRankTime: boolean) {
@@ -49,13 +61,18 @@ export class EntryPicker {
     let nextMs = Number.POSITIVE_INFINITY
     let hasDeferred = false
     isolation?.keepDeferred((name) => backlog.has(name) && !claimed.has(name))
+    this.#backlogSize = backlog.size
+    for (const [name, { untilMs }] of this.#passedOver) if (untilMs <= nowMs && !backlog.has(name)) this.#passedOver.delete(name)
+    const yielding: EntryName[] = []
     const firstDue = (entries: Iterable<EntryName>, endsAtFutureRank: boolean): EntryName[] => {
       const due: EntryName[] = []
       for (const entry of entries) {
         if (claimed.has(entry.name)) continue
-        const dueMs = Math.max(this.dueMs(entry), this.#passedOver.get(entry.name) ?? 0)
+        const passedOver = this.#passedOver.get(entry.name)
+        const dueMs = Math.max(this.dueMs(entry), passedOver?.untilMs ?? 0)
         if (dueMs > nowMs) nextMs = Math.min(nextMs, dueMs)
         else if (isolation?.defers(entry)) hasDeferred = true
+        else if (passedOver !== undefined && this.#claimCount < passedOver.untilClaimCount) yielding.push(entry)
         else due.push(entry)
         if (due.length === count || (endsAtFutureRank && entry.rank > nowMs)) break
       }
@@ -67,12 +84,14 @@ export class EntryPicker {
       { length: Math.min(count, others.length + repeaters.length) },
       () => (this.#precedes(repeaters[0], others[0]) ? repeaters : others).shift() as EntryName,
     )
+    names.push(...yielding.slice(0, count - names.length))
     return { names, hasDeferred, nextMs: Math.min(nextMs, backlog.nextRetryMs) }
   }
 
   recordClaims(entries: readonly EntryName[]): void {
     this.#hasClaimed = true
     for (const entry of entries) {
+      if (!this.#passedOver.has(entry.name)) this.#claimCount += 1
       const untilMs = this.#turns.get(this.#priorityOf(entry))
       if (untilMs !== undefined && untilMs <= this.#zk.runtime.clock.monotonicMs()) this.#turns.delete(this.#priorityOf(entry))
     }
@@ -85,11 +104,10 @@ export class EntryPicker {
     this.#turns.set(priority, Math.max(this.#turns.get(priority) ?? 0, untilMs))
   }
 
-  /** Excludes an entry from `pick` for `delayMs`. */
+  /** Excludes an entry from `pick` for `delayMs`, and lets as many other entries go first as the queue has now. */
   skip(name: string, delayMs: number): void {
-    const nowMs = this.#zk.runtime.clock.nowMs()
-    for (const [other, untilMs] of this.#passedOver) if (untilMs <= nowMs) this.#passedOver.delete(other)
-    this.#passedOver.set(name, nowMs + delayMs)
+    const untilMs = this.#zk.runtime.clock.nowMs() + delayMs
+    this.#passedOver.set(name, { untilMs, untilClaimCount: this.#claimCount + this.#backlogSize })
   }
 
   #precedes(repeater: EntryName | undefined, other: EntryName | undefined): boolean {

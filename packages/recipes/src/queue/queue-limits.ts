@@ -25,7 +25,7 @@ import {
 } from '@tskeeper/client'
 import { checks, expectingErrors, layouts } from '../argument-rules.ts'
 import { ensureDirectory, readNode, rootClientOf } from '../nodes/directory.ts'
-import { hasHiddenPasswords, nearestAcl } from '../nodes/existing-acl.ts'
+import { nearestAcl } from '../nodes/existing-acl.ts'
 import { LostWrite, writeAtMostOnce } from '../nodes/lost-write.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { backOffUntilConnected, isSessionExpiredError, isTransientError, retryAcrossSessions } from '../session/retry.ts'
@@ -183,39 +183,34 @@ export class QueueLimiter {
 
   /** Creates the admissions if `change` could not, or they were deleted. The check leaves no node behind if the limits are gone, too. */
   async #createAdmissions(signal: AbortSignal): Promise<null> {
-    const acl = (await settingAcl(this.#zk, this.#queue, this.#acl, signal)) ?? (await this.#substituteAcl(signal))
+    // If the queue's ACL is hidden, they get the same as the claims: the open ACL, which inherits the queue's under `acl.inherit`.
+    const acl = (await settingAcl(this.#zk, this.#queue, this.#acl, signal)) ?? OPEN_ACL
     const operations = [{ type: 'check', path: this.#limits, version: -1 } as const, this.#admissionsCreation(acl)]
     await expectingErrors(() => this.#zk.multi(operations, ONCE))
     return null
   }
 
-  /**
-   * The ACL with which a consumer creates the admissions if the queue's is hidden. The open ACL inherits the queue's under `acl.inherit`,
-   * which suffices only if all consumers may write. Otherwise a consumer can name itself, but no other user.
-   */
-  async #substituteAcl(signal: AbortSignal): Promise<readonly Acl[]> {
-    const masked = await retryAcrossSessions(this.#zk, signal, () => nearestAcl(this.#zk, this.#queue)).catch((error: unknown) =>
-      isZooKeeperError(error, 'NO_AUTH') ? [] : Promise.reject(error),
-    )
-    const consumers = masked.filter(({ perms }) => (perms & Perm.create) !== 0 && (perms & Perm.delete) !== 0)
-    if (consumers.every(({ perms }) => (perms & Perm.write) !== 0)) return OPEN_ACL
-    if (consumers.length === 1)
-      return hasHiddenPasswords(consumers) ? consumers.map(({ perms }) => ({ perms, scheme: 'auth', id: '' })) : consumers
-    const remedy = 'set the limits with the permission admin or the option acl, or give its workers the permission write'
-    const message = `${this.#queue} has several users that may take jobs, and not all could write ${this.#admissions}: ${remedy}`
-    throw new ZooKeeperError('NO_AUTH', message, { path: this.#queue })
+  #admissionsCreation(acl: readonly Acl[]): TransactionOperation {
+    return { type: 'create', path: this.#admissions, data: encodeRateLog([], 0), acl }
   }
 
-  /** Consumers need no permission `write` elsewhere, so the node grants it to all that may create claims. */
-  #admissionsCreation(acl: readonly Acl[]): TransactionOperation {
-    const isWritable = ({ perms }: Acl): boolean => (perms & Perm.create) === 0 || (perms & Perm.write) !== 0
-    const writable = acl.map((entry) => (isWritable(entry) ? entry : { ...entry, perms: entry.perms | Perm.write }))
-    return { type: 'create', path: this.#admissions, data: encodeRateLog([], 0), acl: writable }
+  /** Throws if limits would stop a consumer. `acl` is null if it is hidden; its permissions are visible all the same. */
+  async #checkConsumersMayWrite(acl: readonly Acl[] | null, signal: AbortSignal): Promise<void> {
+    const entries = acl ?? (await retryAcrossSessions(this.#zk, signal, () => nearestAcl(this.#zk, this.#queue)))
+    const taking = Perm.create | Perm.delete
+    const stopped = entries.filter(({ perms }) => (perms & (taking | Perm.write)) === taking)
+    if (stopped.length === 0) return
+    // A digest's hash must not reach a log.
+    const users = stopped.map(({ scheme, id }) => `${scheme}:${scheme === 'digest' ? id.split(':')[0] : id}`).join(', ')
+    const remedy = `add the permission write to ${this.#acl === OPEN_ACL ? "the queue's ACL with setAcl -R" : 'the option acl'}`
+    const message = `limits would stop ${users}, who may take jobs but could not write ${this.#admissions}: ${remedy}`
+    throw new ZooKeeperError('NO_AUTH', message, { path: this.#queue })
   }
 
   async #store(change: Partial<QueueLimits>, changes: WriteOutcomeTracker, signal: AbortSignal): Promise<void> {
     const zk = this.#zk
     const acl = await settingAcl(zk, this.#queue, this.#acl, signal)
+    if (change.runningMax || change.rate) await this.#checkConsumersMayWrite(acl, signal)
     for (let lost: { write: LostWrite; mzxid: bigint | undefined } | null = null, mayWrite = true; ; ) {
       const [, node, hasAdmissions] = await retryAcrossSessions(zk, signal, () =>
         Promise.all([zk.sync(this.#limits), zk.getOrNull(this.#limits), this.#hasAdmissions()]),
@@ -229,10 +224,9 @@ export class QueueLimiter {
         throw lost.write.error()
       const operations = this.#replacement(node, text, mayWrite, acl)
       if (text === null && hasAdmissions) operations.push({ type: 'delete', path: this.#admissions })
-      // Create the admissions at once, because consumers may find no quota left for them.
+      // Create the admissions at once, because consumers may find no quota left for them. With a hidden ACL, the first consumer
+      // creates them, because it may have the option `acl`.
       if (text !== null && !hasAdmissions && acl !== null) operations.push(this.#admissionsCreation(acl))
-      // With a hidden ACL, the first consumer creates them. Refuse the limits if it will be unable to.
-      if (text !== null && !hasAdmissions && acl === null) await this.#substituteAcl(signal)
       try {
         const outcome = await writeAtMostOnce(zk, this.#limits, signal, (once) =>
           changes.track(expectingErrors(() => zk.multi(operations, once))),

@@ -376,10 +376,14 @@ abstract class Queue<T> implements TakeSide {
    * clock, from the moment it is set. A step of that clock may add or cost one window. Workers of 0.9.0 and kazoo ignore both limits; their
    * claims count toward `runningMax` only.
    *
-   * The limits are the node `<path>/_tskeeper_limits`. Its permissions, ACL, quota and lost replies are those of `pause`. Consumers count
-   * their claims in a second node, `<path>/_tskeeper_admissions`, and reject with `NO_AUTH` if they may not read and write it. It gets
-   * the queue's ACL plus `write`. If this client cannot copy that ACL, and several users may take jobs, the call rejects with `NO_AUTH`
-   * unless all of them have `write`. After you change the queue's ACL, remove the limits and set them again.
+   * The limits are the node `<path>/_tskeeper_limits`. Its ACL, quota and lost replies are those of `pause`. Setting a limit needs
+   * `read` on `<path>`. The call also needs `create` for the first limits, `delete` to remove the last, and both for any other change. For such a
+   * change, `write` suffices if the node could get the queue's ACL. If it is read-only instead, `setAcl -R` reports it and
+   * changes all other nodes, which is all that consumers need.
+   *
+   * Consumers count their claims in `<path>/_tskeeper_admissions`, which gets the queue's ACL like its other nodes. They reject with
+   * `NO_AUTH` if they may not write it. So the call refuses a limit with `NO_AUTH` if an entry of that ACL has `create` and `delete`, but
+   * not `write`.
    *
    * ```ts
    * await queue.setLimits({ runningMax: 5, rate: { count: 100, windowMs: 60_000 } })
@@ -438,7 +442,8 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * `entry.fail`.
  *
  * **Full queues.** Each claim is a node. So under a hard quota on nodes, producers leave the last three nodes free, for all
- * queues below it; a `put` into an empty queue leaves one. Each pause takes one of them, so four can stop the other queues.
+ * queues below it; a `put` into an empty queue leaves one. Each pause takes one of them, and limits that are set then take two, so four
+ * such nodes can stop the other queues. While running jobs have the rest, `cancel`, `pause` and `setLimits` reject with `QUOTA_EXCEEDED`.
  * Under a quota on bytes a claim has no data, and servers with a full
  * memory reserve space for such empty nodes. Until there is space again, a failed job may lose its reason, and `retry` and `fail`
  * reject if the job's copy does not fit. `process` then goes on with other jobs, and another consumer may take that job before

@@ -59,10 +59,10 @@ export function nodeQuotaAboveReserve(capacity: number | null): number {
 }
 
 /** Adds the remedy to a quota or memory error. Returns other errors unchanged. */
-export function withQuotaAdvice(cause: unknown, path: string, action: string): unknown {
+export function withQuotaAdvice(cause: unknown, path: string, action: string, alternative = 'delete nodes'): unknown {
   if (!isZooKeeperError(cause) || !isQuotaOrMemoryError(cause)) return cause
   const remedy = cause.code === 'QUOTA_EXCEEDED' ? 'raise the hard quota with setquota' : 'give the servers more memory'
-  cause.message = `${path} has no space left to ${action}: ${remedy}, or delete nodes (${cause.message})`
+  cause.message = `${path} has no space left to ${action}: ${remedy}, or ${alternative} (${cause.message})`
   return cause
 }
 
@@ -173,7 +173,11 @@ export async function withFreedQuota<T>(
     try {
       return await write()
     } catch (error) {
-      if (!isZooKeeperError(error, 'QUOTA_EXCEEDED') || refusals === REFUSALS_MAX) throw withQuotaAdvice(error, queue, action)
+      if (!isZooKeeperError(error, 'QUOTA_EXCEEDED')) throw withQuotaAdvice(error, queue, action)
+      if (refusals === REFUSALS_MAX) {
+        const claims = await unlessAborted(signal, claimsSharingQuota(zk, queue))
+        throw withQuotaAdvice(error, queue, action, claims.exist ? 'try again when running jobs have finished' : undefined)
+      }
       await backOffUntilConnected(zk, signal, refusals)
       await unlessAborted(signal, reclaimQuota(zk, queue, refusals < IMPATIENT_FROM ? 0 : Number.POSITIVE_INFINITY))
     }

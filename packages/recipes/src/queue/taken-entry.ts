@@ -95,6 +95,7 @@ const RELEASE: Rule = {
  * quota does not allow the copy, or if the entry is within about 1 KB plus four times its full path of `jute.maxbuffer`. `process` then
  * holds the claim for the delay. Near a count quota or with a `runningMax`, other jobs need that claim, so it releases the entry and skips
  * it instead. Other consumers may then take it before its delay is over. An exhausted entry that cannot be moved is always skipped.
+ * Afterwards, that consumer takes such an entry as if it were at the end of the queue. Each consumer's tries count toward a `rate`.
  *
  * Give producers and consumers the same option `acl`: a consumer without the permission `admin` needs it to move entries whose
  * ACL has password hashes, unless the servers let them inherit it (`acl.inherit`). At a hard count quota, or without the permissions

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { type Acl, CREATOR_ALL_ACL, Perm, READ_ACL, silentLogger } from '@tskeeper/client'
+import { type Acl, CREATOR_ALL_ACL, Perm, silentLogger } from '@tskeeper/client'
 import { expect, test, vi } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue, textCodec } from '../../src/index.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
@@ -143,6 +143,47 @@ test.each(['before', 'after'])('jobs that cannot move at a byte quota do not fil
   expect(seen).toEqual(['bad', 'bad', 'good'])
 })
 
+test('jobs that cannot move at a byte quota wait behind the others, and so leave them the rate', async () => {
+  await using world = await World.start({ enforceQuota: true })
+  const zk = await world.client({ logger: silentLogger })
+  await zk.create('/app')
+  await zk.create('/zookeeper/quota/app/zookeeper_limits', 'count=-1,bytes=-1=;byteHardLimit=5000', { withParents: true })
+  await zk.create('/zookeeper/quota/app/zookeeper_stats', 'count=1,bytes=0')
+  const queue = new FifoQueue(zk, PATH, { attemptsMax: 1 })
+  await queue.put('bad'.padEnd(3_000))
+  await (await queue.take()).release()
+  expect(await queue.poll()).toBeNull()
+  const { clock } = zk.runtime
+  const nowMs = clock.nowMs.bind(clock)
+  using _ = vi.spyOn(clock, 'nowMs').mockImplementation(() => nowMs() + HOUR_MS)
+  await fill(queue, 3)
+  await queue.setLimits({ rate: { count: 1, windowMs: HOUR_MS } })
+  expect(await queue.poll()).toMatchObject({ attempt: 1 })
+  // It gets its turn after as many jobs as the queue had, although others still wait.
+  await zk.delete('/zookeeper/quota/app/zookeeper_limits')
+  await queue.setLimits({ rate: null })
+  expect([await queue.poll(), await queue.failed.size()]).toEqual([expect.anything(), 1])
+})
+
+test('if running jobs use the last nodes of a quota, an operator learns what helps', async () => {
+  await using world = await World.start({ enforceQuota: true })
+  const zk = await world.client({ logger: silentLogger })
+  await zk.create('/app')
+  await zk.create('/zookeeper/quota/app/zookeeper_limits', 'count=-1,bytes=-1=;countHardLimit=20', { withParents: true })
+  await zk.create('/zookeeper/quota/app/zookeeper_stats', 'count=1,bytes=0')
+  const [queue, paths] = [new FifoQueue(zk, PATH), [] as (string | null)[]]
+  const putAll = (): Promise<unknown> => queue.put('job').then((path) => paths.push(path) && putAll())
+  await expect(putAll()).rejects.toMatchObject({ code: 'QUOTA_EXCEEDED' })
+  await queue.setLimits({ runningMax: 2 })
+  const [running] = [await queue.take(), await queue.take()]
+  const refusal = { code: 'QUOTA_EXCEEDED', message: expect.stringContaining('try again when running jobs have finished') }
+  for (const act of [() => queue.cancel(paths[5] ?? ''), () => queue.pause()]) await expect(act()).rejects.toMatchObject(refusal)
+  await running.acknowledge()
+  await queue.take()
+  expect(await queue.cancel(paths[5] ?? '')).toBe(true)
+  await queue.pause()
+})
+
 test('an exhausted job that is too large to move fills neither limit', async () => {
   await using world = await World.start()
   const queue = new FifoQueue(await world.client({ logger: silentLogger }), PATH, { attemptsMax: 1 })
@@ -172,19 +213,6 @@ test.each([Perm.all, Perm.all & ~Perm.admin])(
   },
 )
 
-test('workers need no permission write on the queue', async () => {
-  await using world = await World.start()
-  const [zk, worker] = [await world.client(OWNER), new FifoQueue(await world.client(), PATH)]
-  await fill(new FifoQueue(zk, PATH), 2)
-  await zk.setAcl(PATH, [...CREATOR_ALL_ACL, { perms: Perm.read | Perm.create | Perm.delete, scheme: 'world', id: 'anyone' }])
-  await new FifoQueue(zk, PATH).setLimits({ runningMax: 1 })
-  expect([await worker.poll(), await worker.poll()]).toEqual([expect.anything(), null])
-  await zk.setAcl(ADMISSIONS, READ_ACL)
-  await new FifoQueue(zk, PATH).setLimits({ runningMax: 2 })
-  await worker.limits()
-  await expect(worker.poll()).rejects.toMatchObject({ code: 'NO_AUTH', path: ADMISSIONS })
-})
-
 const loginOf = (user: string) => ({ auth: [{ scheme: 'digest', auth: `${user}:secret` }], logger: silentLogger })
 
 /** An ACL from a text such as `web:crw worker:cdr`. */
@@ -199,34 +227,59 @@ function aclOf(roles: string): Acl[] {
 }
 
 test.each([
-  { roles: 'web:crw one:cdr', setter: 'web', workers: ['one', 'one'] },
-  { roles: 'web:crw one:cdr', setter: 'one', workers: ['one', 'one'] },
-  { roles: 'web:crw anyone:cdr', setter: 'web', workers: ['one', 'two'] },
+  { roles: 'web:crw one:cdrw', setter: 'web', workers: ['web', 'one'] },
+  { roles: 'web:crw one:cdrw', setter: 'one', workers: ['one', 'one'] },
+  { roles: 'web:crw anyone:cdrw', setter: 'web', workers: ['one', 'two'] },
   { roles: 'web:crw one:cdrw two:cdrw', setter: 'web', workers: ['one', 'two'] },
-  { roles: 'web:crw one:cdr two:cdra', setter: 'two', workers: ['one', 'two'] },
+  { roles: 'web:cr one:cdrw two:cdrwa', setter: 'two', workers: ['one', 'two'] },
 ])('workers obey limits under inherited ACLs: %j', async ({ roles, setter, workers }) => {
   await using world = await World.start({ 'acl.inherit': '/' })
   const stranger = await world.client()
   const queueOf = async (user: string) => new FifoQueue(await world.client(loginOf(user)), PATH)
   await stranger.create('/app', '', { acl: aclOf(roles) })
-  await fill(await queueOf('web'), 4)
+  await fill(await queueOf('one'), 4)
   await (await queueOf(setter)).setLimits({ runningMax: 2, rate: { count: 9, windowMs: HOUR_MS } })
   const queues = await Promise.all(workers.map(queueOf))
   for (const queue of queues) expect(await queue.poll()).not.toBeNull()
   for (const queue of queues) expect(await queue.poll()).toBeNull()
-  if (!roles.includes('anyone')) await expect(stranger.set(ADMISSIONS, '')).rejects.toMatchObject({ code: 'NO_AUTH' })
+  const reader = await world.client(loginOf('one'))
+  expect((await reader.getAcl(ADMISSIONS)).acl).toEqual((await reader.getAcl(PATH)).acl)
 })
 
-test('limits that would lock a worker out are refused', async () => {
+test.each([
+  { roles: 'web:crw one:cdr', setter: 'web' },
+  { roles: 'web:crw one:cdr', setter: 'one' },
+  { roles: 'web:crw one:cdr two:cdrwa', setter: 'two' },
+  { roles: 'web:crw one:cdr', setter: 'web', hasOption: true },
+])('limits that would stop a worker are refused: %j', async ({ roles, setter, hasOption }) => {
   await using world = await World.start({ 'acl.inherit': '/' })
-  const [zk, acl] = [await world.client(loginOf('web')), aclOf('web:crw one:cdr two:cdr')]
+  const [zk, acl] = [await world.client(loginOf(setter)), aclOf(roles)]
   await zk.create('/app', '', { acl })
-  await fill(new FifoQueue(zk, PATH), 3)
-  const refusal = { code: 'NO_AUTH', message: expect.stringContaining('give its workers the permission write') }
-  await expect(new FifoQueue(zk, PATH).setLimits({ runningMax: 2 })).rejects.toMatchObject(refusal)
-  expect(await zk.exists(LIMITS)).toBeNull()
-  await new FifoQueue(zk, PATH, { acl }).setLimits({ runningMax: 2 })
-  for (const user of ['one', 'two']) expect(await new FifoQueue(await world.client(loginOf(user)), PATH).poll()).not.toBeNull()
+  await zk.create(PATH)
+  const queue = new FifoQueue(zk, PATH, hasOption ? { acl } : {})
+  const refusal = { code: 'NO_AUTH', message: expect.stringMatching(/stop digest:one, who .* add the permission write/) }
+  for (const limits of [{ runningMax: 2 }, { rate: { count: 1, windowMs: 1 } }])
+    await expect(queue.setLimits(limits)).rejects.toMatchObject(refusal)
+  await queue.setLimits({ runningMax: null })
+  expect(await zk.children(PATH)).toEqual([])
+})
+
+test.each([
+  { setter: 'web', user: 'web', changes: false, removes: false },
+  { setter: 'one', user: 'web', changes: false, removes: false },
+  { setter: 'ops', user: 'web', changes: true, removes: false },
+  { setter: 'web', user: 'one', changes: true, removes: true },
+  { setter: 'one', user: 'one', changes: true, removes: true },
+  { setter: 'ops', user: 'one', changes: true, removes: true },
+])('who may change and remove limits: %j', async ({ setter, user, changes, removes }) => {
+  await using world = await World.start({ 'acl.inherit': '/' })
+  const queueOf = async (name: string) => new FifoQueue(await world.client(loginOf(name)), PATH)
+  await (await world.client()).create('/app', '', { acl: aclOf('web:crw one:cdrw ops:cdrwa') })
+  await fill(await queueOf('web'), 1)
+  await (await queueOf(setter)).setLimits({ runningMax: 1 })
+  const queue = await queueOf(user)
+  const outcomeOf = (runningMax: number | null) => queue.setLimits({ runningMax }).catch(({ code }) => code)
+  expect([await outcomeOf(2), await outcomeOf(null)]).toEqual([changes, removes].map((may) => (may ? undefined : 'NO_AUTH')))
 })
 
 test.each(['unreadable', 'invalid'])('a worker warns of %s limits, and goes on', async (problem) => {
