@@ -28,6 +28,7 @@ export const RESTART_DELAY_MS_MAX = 3000
 /** A machine replacement in progress: see `machine-replacement.ts`. */
 export interface MachineReplacementInProgress {
   readonly successor: ConsensusServer
+  readonly old: ConsensusServer
   /** Whether the member list has the new machine, which may then start. */
   readonly isListed: boolean
   recordIn(tree: Transaction, id: number): Replacement

@@ -9,7 +9,7 @@ import type { ScheduleSettings } from './settings.ts'
 import { historyContains, ModelDisk, type Transaction } from './storage-model.ts'
 
 /** The time limit of the guarantee "quick elections". */
-const QUICK_MS = 5000
+export const QUICK_MS = 5000
 /** Enough for several timeouts of `initLimit`, and for the longest backoff. */
 export const LIVENESS_TIMEOUT_MS = 120_000
 

@@ -12,8 +12,8 @@ const POLL_MS = 50
 
 export class MachineReplacement implements MachineReplacementInProgress {
   readonly successor: ConsensusServer
+  readonly old: ConsensusServer
   isListed = false
-  private readonly old: ConsensusServer
   private readonly ensemble: ConsensusEnsemble
   private readonly formerAddresses: readonly string[]
   /** The writes to the znode that records the replacement, oldest first. A failover may have dropped some. */

@@ -1,23 +1,30 @@
-// The failures that the simulator is known to find, and that stay unfixed. The checks make no exceptions for them: a run fails first, and is
-// then compared with this list. See "Known failures" in docs/internals/simulator.md.
+// The failures that the simulator is known to find, and that stay unfixed. A run fails first, and is then compared with this list.
+// See "Known failures" in docs/internals/simulator.md.
 
 import type { ConsensusEnsemble } from '../consensus/ensemble.ts'
 import type { MatrixCellAndSeed } from '../matrix/run-cell.ts'
 import type { FailureKind } from '../mutants/hunt.ts'
 import {
   copyNewestList,
+  hasBlockedLeaderWonAgain,
   hasCongestedLeader,
+  hasCopyElectedTwice,
+  hasOldMachineVoted,
   hasTwoWinners,
   hasUnreachableCandidate,
   hasUnusedClusterId,
   hasWinnerSeenEmptyMajority,
+  isCallBackAwaited,
   isDataBehindEmptyWinner,
   isListOnlyOnEmptyServers,
   isNewVoterAhead,
   isOldAddressAwaited,
   isReplacementUnfinished,
+  isWipedCandidateAwaited,
+  restartWaitersForWipedCandidate,
   type ScenarioEnd,
   startAbsentServers,
+  unplugOldMachine,
 } from './signs.ts'
 
 const NO_COMMIT = /^liveness: a healthy quorum must commit/
@@ -52,8 +59,8 @@ export interface CellFailure extends Entry<MatrixCellAndSeed> {
 export interface ScheduleFailure extends Entry<{ readonly seed: number; readonly timing?: number }> {
   readonly kind: 'schedule'
   readonly sign: (ensemble: ConsensusEnsemble) => boolean
-  /** How an outage ends: by itself, or after this remedy. If it does not, its cause is another. */
-  readonly ends?: 'within initLimit' | ((ensemble: ConsensusEnsemble) => void)
+  /** How an outage ends: by itself, counted from the failed check, or after this remedy. If it does not, its cause is another. */
+  readonly ends?: 'within 5 s' | 'within initLimit' | ((ensemble: ConsensusEnsemble) => void)
 }
 
 /** The example is a file in test/run/golden/known/. */
@@ -164,6 +171,52 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     ends: startAbsentServers,
     manual: 'a follower may have stored a cluster ID that the next leader does not use',
     example: { seed: 14_450 },
+  },
+  {
+    kind: 'schedule',
+    cause: 'a copied disk helps to elect a voter twice that cannot lead with it, while the former leader is ahead',
+    invariants: [NO_COMMIT],
+    sign: hasCopyElectedTwice,
+    ends: 'within 5 s',
+    manual: 'and then regains only the other members, recovery can exceed 5 s',
+    example: { seed: 555_009_957 },
+  },
+  {
+    kind: 'schedule',
+    cause: 'a leader with a blocked port is ahead of its successor, wins again, and is awaited twice as long',
+    invariants: [NO_COMMIT],
+    sign: hasBlockedLeaderWonAgain,
+    ends: 'within 5 s',
+    manual: 'or if that leader is ahead and wins again',
+    example: { seed: 130_074_662 },
+  },
+  {
+    kind: 'schedule',
+    cause: 'after a slow connect, a voter waits for a call back that has failed, and does not dial the winner',
+    invariants: [NO_COMMIT],
+    sign: isCallBackAwaited,
+    ends: 'within 5 s',
+    manual: 'waits up to `cnxTimeout` for the call back',
+    example: { seed: 130_022_767 },
+  },
+  {
+    kind: 'schedule',
+    cause: 'a replaced machine that has learnt the new list takes over the election links of the new machine',
+    invariants: [NO_COMMIT],
+    sign: hasOldMachineVoted,
+    ends: unplugOldMachine,
+    manual: 'it can delay elections until it is stopped',
+    example: { seed: 130_062_964 },
+  },
+  {
+    kind: 'schedule',
+    cause: 'empty voters remember a vote for a removed server, and do not learn that its disk was wiped',
+    invariants: ['I22'],
+    sign: isWipedCandidateAwaited,
+    ends: restartWaitersForWipedCandidate,
+    leftPremise: 'a majority of the voters keep their disks',
+    manual: 'even after that disk was wiped',
+    example: { seed: 130_024_341 },
   },
   {
     kind: 'schedule',

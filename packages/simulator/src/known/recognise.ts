@@ -1,7 +1,7 @@
 // Finds the entry of `known-failures.ts` that explains a failed schedule or scenario. For cells, see `matrix/report.ts`.
 
 import type { ConsensusEnsemble } from '../consensus/ensemble.ts'
-import { commitsWithin, LIVENESS_TIMEOUT_MS } from '../consensus/healing-phase.ts'
+import { commitsWithin, LIVENESS_TIMEOUT_MS, QUICK_MS } from '../consensus/healing-phase.ts'
 import type { ScheduleOutcome } from '../consensus/schedule.ts'
 import { isAnyOf } from '../mutants/hunt.ts'
 import { type RunContext, type SimulationOptions, type SimulationOutcome, simulate } from '../run/simulation.ts'
@@ -25,9 +25,10 @@ export function knownCauseOfSchedule({ ensemble, failure }: ScheduleOutcome): Kn
 function endsAsListed({ ends }: ScheduleFailure, ensemble: ConsensusEnsemble): boolean {
   if (ends === undefined) return true
   const { initLimit, tickTimeMs } = ensemble.settings.config
-  if (ends !== 'within initLimit') ends(ensemble)
+  const limitsMs = { 'within 5 s': QUICK_MS, 'within initLimit': initLimit * tickTimeMs }
+  if (typeof ends === 'function') ends(ensemble)
   try {
-    return commitsWithin(ensemble, ends === 'within initLimit' ? initLimit * tickTimeMs : LIVENESS_TIMEOUT_MS)
+    return commitsWithin(ensemble, typeof ends === 'function' ? LIVENESS_TIMEOUT_MS : limitsMs[ends])
   } catch {
     // Another check has failed meanwhile, which the entry does not explain.
     return false

@@ -44,10 +44,83 @@ export function isOldAddressAwaited({ scenario, network, nodes }: ScenarioEnd): 
   })
 }
 
-/** Without early failover, two winners are still waiting for their quorums. */
+/** Without early failover, two winners are waiting, and no quorum is joining either of them. */
 export function hasTwoWinners({ servers, settings }: ConsensusEnsemble): boolean {
   const winners = servers.filter(({ member }) => member?.leading && !member.isServing)
-  return settings.config.quorum.leaderSilenceLimitMs === 0 && winners.length === 2
+  const isJoined = winners.some(({ member }) => member?.leading?.leader.isQuorumJoining)
+  return settings.config.quorum.leaderSilenceLimitMs === 0 && winners.length === 2 && !isJoined
+}
+
+/**
+ * A former leader is ahead of the two other voters, and partitioned from the one that has a copy of its disk. The third has won twice with
+ * the vote of that copy, which cannot complete its quorum.
+ */
+export function hasCopyElectedTwice(ensemble: ConsensusEnsemble): boolean {
+  const voters = runningServersOf(ensemble).filter(({ id, committed }) => committed.voters.has(id) && committed.voters.size === 3)
+  return voters.some((copy) => {
+    const former = voters.find((server) => server !== copy && server.id === copy.disk.ownerId)
+    const third = voters.find((server) => server !== copy && server !== former)
+    if (former === undefined || third === undefined) return false
+    const isCut = ensemble.network.isCut(former.machine.address, copy.machine.address)
+    const hasWonTwice = [copy, third].every(({ disk }) => disk.acceptedEpoch === former.disk.currentEpoch + 2)
+    return isCut && hasWonTwice && isAheadOfAll(former, voters)
+  })
+}
+
+/** A winner with a blocked port is ahead of all others, and has accepted the epoch of a rival, which therefore had to yield to it. */
+export function hasBlockedLeaderWonAgain(ensemble: ConsensusEnsemble): boolean {
+  const running = runningServersOf(ensemble)
+  return running.some((winner) => {
+    const { member, machine, disk } = winner
+    const isBlocked = member?.leading?.leader.phase === 'epoch' && ensemble.network.hasBlockedPort(machine.address)
+    return isBlocked && disk.acceptedEpoch === disk.currentEpoch + 1 && isAheadOfAll(winner, running)
+  })
+}
+
+/** A looking server has no election link to a winner, and has not resent its vote since it began to wait for that winner's call back. */
+export function isCallBackAwaited(ensemble: ConsensusEnsemble): boolean {
+  const running = runningServersOf(ensemble)
+  const lastVoteMs = ensemble.world.nowMs - ensemble.settings.config.quorum.notificationIntervalMaxMs
+  return running.some(({ member }) => {
+    if (member?.lifecycle.phase !== 'looking') return false
+    return running.some((winner) => {
+      const peer = member.election['links']['peers'].get(winner.id)
+      return Boolean(winner.member?.leading) && peer?.link === null && peer.awaitedUntilMs > lastVoteMs
+    })
+  })
+}
+
+/** A replaced machine has the new member list, and has accepted the epoch of a winner that still waits for the new machine. */
+export function hasOldMachineVoted({ replacement, servers }: ConsensusEnsemble): boolean {
+  if (replacement === null) return false
+  const { old, successor } = replacement
+  if (old.committed.version !== successor.committed.version || successor.member?.lifecycle.phase !== 'looking') return false
+  return servers.some(
+    ({ member, disk }) => member?.leading?.leader.phase === 'promises' && disk.acceptedEpoch === old.disk.acceptedEpoch,
+  )
+}
+
+export function unplugOldMachine({ replacement, network }: ConsensusEnsemble): void {
+  if (replacement !== null) network.unplug(replacement.old.machine.address)
+}
+
+/** A majority of the disks is lost, and an empty voter waits for the data of a removed server, whose disk is now empty too. */
+export function isWipedCandidateAwaited(ensemble: ConsensusEnsemble): boolean {
+  return ensemble.ledger.isVoid && waitersForWipedCandidate(ensemble).length > 0
+}
+
+export function restartWaitersForWipedCandidate(ensemble: ConsensusEnsemble): void {
+  for (const server of waitersForWipedCandidate(ensemble)) {
+    server.crash()
+    server.start()
+  }
+}
+
+function waitersForWipedCandidate({ servers }: ConsensusEnsemble): ConsensusServer[] {
+  const wiped = servers.filter((server) => !hasData(server))
+  return servers.filter(({ member, committed }) =>
+    wiped.some(({ id }) => !committed.voters.has(id) && member?.election.machine.awaitedVoters?.includes(id)),
+  )
 }
 
 /** With groups, a voter follows a candidate that has not won, and from which it is partitioned. */
@@ -144,6 +217,10 @@ function runningServersOf({ servers }: ConsensusEnsemble): ConsensusServer[] {
 
 function newestListOf(servers: readonly ConsensusServer[]): ConsensusServer['committed'] {
   return servers.map(({ committed }) => committed).reduce((best, list) => (list.version > best.version ? list : best))
+}
+
+function isAheadOfAll(server: ConsensusServer, servers: readonly ConsensusServer[]): boolean {
+  return servers.every((other) => other === server || other.disk.last.zxid < server.disk.last.zxid)
 }
 
 function hasData({ disk }: ConsensusServer): boolean {

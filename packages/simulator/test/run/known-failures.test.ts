@@ -37,7 +37,7 @@ test.each(OF_SCENARIOS)(
 
 test.each(OF_SCHEDULES)('a schedule still fails because $cause', ({ cause, example, leftPremise, ends }) => {
   const outcome = runSchedule(example.seed, example)
-  const isOutage = outcome.failure instanceof Violation && outcome.failure.invariant === 'liveness'
+  const isOutage = outcome.failure instanceof Violation && ['liveness', 'I22'].includes(outcome.failure.invariant)
 
   expect(knownCauseOfSchedule({ ...outcome, failure: new Violation('I6', 'a commit is lost') })).toBeNull()
   expect(knownCauseOfSchedule(outcome)).toEqual({ cause, isExcused: isOutage || leftPremise !== undefined })
@@ -54,6 +54,7 @@ test.each(OF_SCHEDULES.filter(({ ends }) => ends !== undefined))('an outage that
 // These bugs break the invariants that the list names.
 test.each([
   ['waiting-winner-tells-nobody', [93, 122, 155, 171]],
+  ['stuck-winner-stays', [556_000_099]],
   ['nobody-is-passed-over', [32, 66, 143]],
   ['fence-needs-serving-leader', [19, 39, 49]],
   ['new-disk-supports-anyone', [34, 193]],
