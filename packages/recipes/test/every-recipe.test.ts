@@ -30,6 +30,17 @@ function missingRoot(zk: ZooKeeper): ZooKeeper {
   return zk.at(`/root-${roots++}/a`).at('/b/c')
 }
 
+/**
+ * Like `missingRoot`, below a node that another client has just created. Concurrent tests must not change that node's children, because
+ * a write that is lost when an old server disconnects is repeated only if they are unchanged.
+ */
+async function missingRootApart(zk: ZooKeeper): Promise<ZooKeeper> {
+  const parent = `/apart-${roots++}`
+  await using other = await world.client()
+  await other.create(parent, '')
+  return missingRoot(zk.at(parent))
+}
+
 test('the table has a row for every recipe', () => {
   const classes = Object.entries(recipes).filter(([, value]) => /^class\b/.test(typeof value === 'function' ? String(value) : ''))
   expect(classes.map(([name]) => name).sort()).toEqual([...Object.keys(RECIPE_TABLE), 'GiveBackError', 'TakenEntry'].sort())
@@ -37,7 +48,17 @@ test('the table has a row for every recipe', () => {
 
 test.concurrent.each(rows)('%s works below a root that does not exist yet', async (_, { use }) => {
   await using zk = await world.client()
-  await use(missingRoot(zk))
+  await use(await missingRootApart(zk))
+})
+
+test('a publish below a missing root survives the loss of its request', async () => {
+  await using zk = await world.proxied({ retryWrites: false })
+  const root = await missingRootApart(zk)
+  await Promise.all([
+    world.proxy.loseRequest(Opcode.setData),
+    new recipes.Configuration(root, PATH, recipes.textCodec).publish('one'),
+  ])
+  expect(decodeText((await root.get(PATH)).data)).toBe('one')
 })
 
 test('the call suggested in the error for a missing chroot creates the chroot', async () => {
@@ -75,7 +96,7 @@ describe.each(Object.entries(UNKNOWN))('with a server of release %s', (release, 
 
   test.concurrent.each(rows)('%s works', async (_, { use }) => {
     await using zk = await world.proxied()
-    await use(missingRoot(zk))
+    await use(await missingRootApart(zk))
   })
 
   test('a lock whose reply is lost has one node', async () => {

@@ -15,7 +15,7 @@ import {
 } from '@tskeeper/client'
 import { checks } from '../argument-rules.ts'
 import { backOffUntilConnected, isSessionExpiredError, isTransientError, retryAcrossSessions } from '../session/retry.ts'
-import { parentPathOf } from './directory.ts'
+import { parentPathOf, rootClientOf } from './directory.ts'
 
 /** Sends one write. It must pass `options` to its request, because they carry the guard. */
 export type Write<T> = (options: OperationOptions) => Promise<T>
@@ -63,9 +63,12 @@ export class LostWrite {
 
   /** Whether the node was certainly neither created nor deleted since the write was sent. A change of its siblings hides that. */
   async isDirectoryUnchanged(signal: AbortSignal): Promise<boolean> {
+    // The root of a view may be missing, too.
+    const root = rootClientOf(this.#zk)
+    const path = this.#zk.chroot.slice(root.chroot.length) + this.#path
     try {
-      for (let directory = parentPathOf(this.#path); ; directory = parentPathOf(directory)) {
-        const stat = await this.#afterSync(signal, () => this.#zk.exists(directory || '/'))
+      for (let directory = parentPathOf(path); ; directory = parentPathOf(directory)) {
+        const stat = await this.#afterSync(signal, () => root.exists(directory || '/'))
         if (stat !== null) return stat.pzxid <= this.afterZxid
         if (directory === '') return false
       }
