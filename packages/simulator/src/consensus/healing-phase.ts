@@ -35,6 +35,7 @@ export function healQuorumAndExpectCommit(ensemble: ConsensusEnsemble, faultPhas
     ensemble.run(ensemble.random.below(1500))
     ensemble.trace?.('OPERATOR gives up the absent servers')
     ledger.isVoid = true
+    ledger.mayReuseZxids = true
     for (const { disk } of healthy) disk.isApproved = true
   }
   // Allow the long timeout, because timers and backoffs from the faults may still be running.

@@ -16,7 +16,7 @@ export class SafetyChecker {
   commitCount = 0
   /** The guarantees no longer apply, because too many disks were lost or an operator has accepted a loss. */
   isVoid = false
-  /** Too many disks were replaced, so a leader may use an epoch again. */
+  /** Too many disks were replaced or given up, so a leader may use an epoch again. */
   mayReuseZxids = false
   /** The servers with unproven disks: they have not served since they got their current disk. */
   readonly doubtful: Set<number> = new Set()

@@ -52,6 +52,13 @@ test('a schedule goes on after the only voter has used zxids again with an older
   expect([failure, ensemble.ledger.isVoid]).toEqual([null, true])
 })
 
+test('a schedule goes on after zxids were used again because an operator gave up the absent servers', () => {
+  const lines: string[] = []
+
+  expect(runSchedule(771001667, { print: (line) => lines.push(line) }).failure).toBeNull()
+  expect(lines.join()).toMatch(/4 establishes: epochs 3.*OPERATOR gives up.*5 establishes: epochs 3/)
+})
+
 test('an interrupted reconfiguration ends with a leader although voters without weight are ahead', () => {
   const lines: string[] = []
   expect(runSchedule(221807, { timing: 157, print: (line) => lines.push(line) }).failure).toBeNull()
