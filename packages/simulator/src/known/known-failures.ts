@@ -10,6 +10,7 @@ import {
   hasCongestedLeader,
   hasCopyElectedTwice,
   hasOldMachineVoted,
+  hasRejoinedBlockedLeader,
   hasTwoWinners,
   hasUnreachableCandidate,
   hasUnusedClusterId,
@@ -189,6 +190,15 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     ends: 'within 5 s',
     manual: 'or if that leader is ahead and wins again',
     example: { seed: 130_074_662 },
+  },
+  {
+    kind: 'schedule',
+    cause: 'a voter rejoins a leader with a blocked port that the others still follow, and waits twice as long for it',
+    invariants: [NO_COMMIT],
+    sign: hasRejoinedBlockedLeader,
+    ends: 'within 5 s',
+    manual: 'if a follower abandons and rejoins it',
+    example: { seed: 771_027_922 },
   },
   {
     kind: 'schedule',

@@ -77,6 +77,20 @@ export function hasBlockedLeaderWonAgain(ensemble: ConsensusEnsemble): boolean {
   })
 }
 
+/** Just one voter has abandoned a leader with a blocked port twice. That leader has not won again, so the voter had rejoined it. */
+export function hasRejoinedBlockedLeader(ensemble: ConsensusEnsemble): boolean {
+  const running = runningServersOf(ensemble)
+  return running.some(({ id, member, machine }) => {
+    if (member === null || member.leading || !ensemble.network.hasBlockedPort(machine.address)) return false
+    const voters = running.filter((other) => other.id !== id && other.committed.voters.has(other.id))
+    const backoffs = voters.map((voter) => voter.member?.lifecycle.backoff.backoffOf(id))
+    const countOf = (factor: number): number => backoffs.filter((each) => each === factor).length
+    return (
+      member.lifecycle.backoff.backoffOf(id) === 1 && countOf(4) === 1 && countOf(2) === voters.length - 1 && voters.length > 2
+    )
+  })
+}
+
 /** A looking server has no election link to a winner, and has not resent its vote since it began to wait for that winner's call back. */
 export function isCallBackAwaited(ensemble: ConsensusEnsemble): boolean {
   const running = runningServersOf(ensemble)
