@@ -10,9 +10,9 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 
 /** The bundler and the program's third-party packages, with their versions. */
-function neededPackages() {
+export function neededPackages() {
   const read = (folder) => JSON.parse(readFileSync(join(ROOT, folder, 'package.json'), 'utf8'))
-  const contained = ['packages/cli', 'packages/console', 'packages/server']
+  const contained = ['packages/cli', 'packages/console', 'packages/server', 'packages/storage']
     .map(read)
     .flatMap(({ dependencies, devDependencies }) => Object.entries({ ...dependencies, ...devDependencies }))
     .filter(([name]) => !name.startsWith('@tskeeper/'))

@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
+import { neededPackages } from '../../scripts/install/fetch-tools.mjs'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
 
@@ -99,6 +100,13 @@ test('published packages depend on published ones of the same version, and only 
       else expect(['@tskeeper/server', '@tskeeper/storage']).toContain(manifest.name)
     }
   }
+})
+
+test('an installation that builds the command itself fetches every package that the command contains', () => {
+  const notice = readFileSync(join(root, 'packages/cli/THIRD-PARTY-LICENSES.md'), 'utf8')
+  const contained = [...notice.matchAll(/^## (\S+)$/gm)].map(([, name]) => name)
+  expect(contained).toContain('properties-file')
+  expect(Object.keys(neededPackages())).toEqual(expect.arrayContaining(contained))
 })
 
 test('the command line bundle includes the licences of its dependencies', () => {

@@ -1,0 +1,1 @@
+export function neededPackages(): Readonly<Record<string, string>>
