@@ -241,7 +241,7 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
   {
     kind: 'schedule',
     cause: 'a voter with an empty disk tells a replaced machine who leads, before the replacement has finished',
-    invariants: [/^replaced: the old machine must not join/],
+    invariants: [/^replaced: the old machine must not join/, /^I1: two servers must not get a quorum of promises/],
     sign: isReplacementUnfinished,
     leftPremise: 'the old machine does not return if another voter has an empty disk',
     manual: 'That machine is then refused only if a quorum excluding the new one saw the command finish',

@@ -205,12 +205,15 @@ export function isDataBehindEmptyWinner(ensemble: ConsensusEnsemble): boolean {
   )
 }
 
-/** The end of a replacement is not committed, and another voter has lost its disk. */
-export function isReplacementUnfinished({ replacement, ledger, settings }: ConsensusEnsemble): boolean {
+/** The end of a replacement is not committed, another voter has lost its disk, and the old machine has accepted a winner's epoch. */
+export function isReplacementUnfinished({ replacement, ledger, settings, servers }: ConsensusEnsemble): boolean {
   if (replacement === null) return false
   const { id } = replacement.successor
   const hasOtherLostDisk = [...settings.members.voters].some((other) => other !== id && ledger.diskCountOf(other) > 1)
-  return replacement.recordIn(ledger.committed, id).zxid === 0 && hasOtherLostDisk
+  const hasAccepted = servers.some(
+    ({ member, disk }) => member?.leading && disk.acceptedEpoch === replacement.old.disk.acceptedEpoch,
+  )
+  return replacement.recordIn(ledger.committed, id).zxid === 0 && hasOtherLostDisk && hasAccepted
 }
 
 /** A winner has adopted an epoch that it never established, and which a majority of the voters has accepted with empty disks. */
