@@ -131,6 +131,15 @@ test('an unknown command ends a script of tskeeper shell', async () => {
   expect(await textOf('/parent/child')).toBe('kept')
 })
 
+test.each(['setAcl /parent app', 'setAcl /parent auth::cdrwa', 'setAcl /absent world:anyone:r', 'create /closed x auth::cdrwa'])(
+  'the failure of %s ends a script of tskeeper shell',
+  async (line) => {
+    const { code, error } = await script(String.raw`printf '${line}\nset /parent/child secret\n' | t shell`)
+    expect([code, error]).toEqual([1, expect.stringContaining('has failed, so no further line is run')])
+    expect(await textOf('/parent/child')).toBe('kept')
+  },
+)
+
 test('import refuses the output of a failed export', async () => {
   await zk.create('/partial/a', 'x', { withParents: true })
   await zk.create('/partial/z', 'x', { acl: [{ scheme: 'world', id: 'anyone', perms: 2 }] })

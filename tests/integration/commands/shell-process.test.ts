@@ -158,6 +158,34 @@ test('a script ends at a failed export or copy, and an unknown long option runs 
   expect((await zkCli(['-frob', ...servers, 'get', '/a'])).out).toContain('\nkept\n')
 })
 
+test("a script with a mistake in an ACL closes the node as Apache's shell does, or ends with an error", {
+  timeout: PATIENCE_MS,
+}, async () => {
+  await using server = await startServer()
+  const servers = ['-server', serversOf(server)]
+  await zkCli(servers, 'create /s secret\n')
+  for (const acl of ['auth::CDRWA', 'auth::read', 'auth::cdrwa,app'])
+    for (const line of [`setAcl /s ${acl}`, `create /t secret ${acl}`]) {
+      const { err, code } = await zkCli(servers, `addauth digest app:pw\n${line}\nls /\n`)
+      expect([err, code], line).toEqual([expect.stringMatching(/small letters.*so no further line is run\n$/s), 1])
+    }
+  // Apache's shell refuses the first ACL too, and continues.
+  expect(await zkCli(servers, 'addauth digest app:pw\nsetAcl /s app\nsetAcl /s auth::rwx\nls /\n')).toMatchObject({ code: 0 })
+  expect((await zkCli([...servers, 'get', '/s'])).err).toContain('Insufficient permission')
+})
+
+test('a TLS key with a plain port is explained', { timeout: PATIENCE_MS }, async () => {
+  await using server = await startServer()
+  const servers = ['-server', serversOf(server)]
+  const flag = `-Dzookeeper.ssl.trustStore.location=${join(import.meta.dirname, '../../support/golden/tls/authority.pem')}`
+  const err = expect.stringMatching(/ConnectionLoss for \/\n.*it has no TLS.*zookeeper.client.secure=false/)
+  expect(await zkCli([...servers, 'ls', '/'], '', { CLIENT_JVMFLAGS: flag })).toMatchObject({ err, code: 1 })
+  expect(await zkCli(servers, 'ls /\n', { CLIENT_JVMFLAGS: flag })).toMatchObject({ err, code: 1 })
+  expect(await zkCli(servers, 'ls /\n', { CLIENT_JVMFLAGS: `${flag} -Dzookeeper.client.secure=false` })).toMatchObject({
+    code: 0,
+  })
+})
+
 test('with --prompt the prompt is printed to a pipe, too', { timeout: PATIENCE_MS }, async () => {
   await using server = await startServer()
   const servers = serversOf(server)

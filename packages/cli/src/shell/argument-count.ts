@@ -1,11 +1,23 @@
 // Rejects arguments that would make a command write something other than the user intended.
 
+import type { Acl } from '@tskeeper/protocol'
 import { ShellError } from '../command/shell-error.ts'
 import { parseAclArgument } from '../text/acl-text.ts'
 import type { CommandInvocation } from './command.ts'
 
 /** Thrown for a line with extra arguments, which Apache's shell silently ignores. */
 export class SuperfluousWordsError extends ShellError {}
+
+/** Thrown for an ACL of which Apache's shell applies a part. It ends a script, whose later lines count on a closed node. */
+export class VoidedAclError extends ShellError {}
+
+/** Reads an ACL argument, and prints its complaints. Throws `refusal` if it is invalid. */
+export function readAclArgument(text: string, warn: (line: string) => void, refusal: string): readonly Acl[] {
+  const { acl, complaints, isVoided } = parseAclArgument(text)
+  for (const complaint of complaints) warn(complaint)
+  if (acl.length === 0) throw new (isVoided ? VoidedAclError : ShellError)(refusal, { code: 'INVALID_ACL' })
+  return acl
+}
 
 /** Returns a check that rejects more than `wordsMax` arguments. */
 export function maxArgumentsCheck(wordsMax: number): (call: CommandInvocation) => void {

@@ -12,7 +12,7 @@ import {
 import { messageOf } from '@tskeeper/protocol/basics'
 import { ShellError } from '../command/shell-error.ts'
 import { serverCount } from '../connect/options.ts'
-import { type SessionTarget, tlsOnlyReason } from '../connect/session.ts'
+import { preflightTls, type SessionTarget, tlsOnlyReason } from '../connect/session.ts'
 import { keeperErrorText } from '../text/error-text.ts'
 import { reportServerFailures } from './server-failures.ts'
 
@@ -260,9 +260,11 @@ export class ShellSession {
     })
   }
 
-  /** After a reset or TLS error, checks whether the servers require TLS. Skipped after a timeout, to avoid a second wait. */
+  /** After a reset or TLS error, checks whether only one side uses TLS. Skipped after a timeout, to avoid a second wait. */
   private async tlsCause(servers: string, failure: string | null = this.lastFailure): Promise<string | null> {
-    return this.options.client.tls === undefined && /TLS|ECONNRESET/.test(failure ?? '') ? tlsOnlyReason(servers) : null
+    if (!/TLS|ECONNRESET/.test(failure ?? '')) return null
+    const options = this.options.client
+    return options.tls === undefined ? tlsOnlyReason(servers) : preflightTls({ servers, options }).then(() => null, messageOf)
   }
 
   /** A Kerberos login can fail on this machine or at the KDC, so the server is not always the cause. */

@@ -8,7 +8,7 @@ import { parseOptions } from '../command/option-parser.ts'
 import { ShellError } from '../command/shell-error.ts'
 import { toShellError } from '../text/error-text.ts'
 import type { JsonValue } from '../text/json-values.ts'
-import { SuperfluousWordsError } from './argument-count.ts'
+import { SuperfluousWordsError, VoidedAclError } from './argument-count.ts'
 import { type Builtin, builtins, nonApacheCommandsText, type ShellControl, usageText } from './builtins.ts'
 import { type CommandContext, CommandInvocation, type CommandResult, type ShellCommand } from './command.ts'
 import { olderSpellings, serverCommands } from './command-table.ts'
@@ -39,7 +39,7 @@ export interface ShellOptions {
   readonly isSingleCommand: boolean
   /** Whether the lines come from a pipe or file, so that nobody can react to a failure. */
   readonly isScript?: boolean
-  /** Whether an unknown command ends a script. Apache's shell skips it. */
+  /** Whether an unknown command, an invalid ACL or a failed `setAcl` ends a script. Apache's shell continues. */
   readonly isStrict?: boolean
   /** Whether stdout is reserved for results. Session events then go to stderr. */
   readonly hasPlainOutput?: boolean
@@ -99,15 +99,18 @@ export class Shell implements ShellControl {
     const { isJson, words: rest } = takeJson(words)
     const wantsJson = isJson || this.options.isJson
     this.isUnderstood = false
+    const { isScript, isStrict } = this.options
+    let isAclRefused = false
     const exitCode = await this.dispatch(rest, wantsJson).catch((error: unknown) => {
       if (error instanceof SuperfluousWordsError) this.hasRefusedWords = true
       const failure = toShellError(error, null)
+      isAclRefused = failure instanceof VoidedAclError || (isStrict === true && failure.code === 'INVALID_ACL')
       this.printFailure(failure, wantsJson)
       return failure.exitCode
     })
     const [name = ''] = rest
-    const { isScript, isStrict } = this.options
-    if (exitCode !== 0 && isScript && (meansSafeguard(name) || (isStrict && isUnknownCommand(name)))) {
+    const isFatal = isAclRefused || meansSafeguard(name) || (isStrict && (name === 'setAcl' || isUnknownCommand(name)))
+    if (exitCode !== 0 && isScript && isFatal) {
       this.options.output.error(`${name} has failed, so no further line is run\n`)
       this.hasFailedSafeguard = true
       // The script's line was not skipped: it was the last.

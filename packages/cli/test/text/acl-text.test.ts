@@ -13,16 +13,34 @@ test('entries are separated by commas, and ids may contain colons', () => {
       { scheme: 'digest', id: 'u:abc=', perms: 31 },
     ],
     complaints: [],
+    isVoided: false,
   })
 })
 
 test.each([
   ['foo,world:anyone:r', 'foo does not have the form scheme:id:perm'],
-  ['world:anyone:r,ip:192.0.2.1:rx', 'Unknown perm type: x'],
+  ['world:anyone:r,ip:192.0.2.1:rA', 'Unknown perm type: A'],
+  ['world:anyone:read', 'Unknown perm type: e'],
 ])('one mistake voids the whole ACL %s', (text, complaint) => {
-  expect(parseAclArgument(text)).toEqual({ acl: [], complaints: [complaint, expect.stringContaining('small letters cdrwa')] })
+  expect(parseAclArgument(text)).toEqual({
+    acl: [],
+    complaints: [complaint, expect.stringContaining('small letters cdrwa')],
+    isVoided: true,
+  })
+})
+
+test.each(['rwx', 'rw-', 'rw\r', 'r w'])("%j grants read and write with a warning, as in Apache's shell", (perms) => {
+  expect(parseAclArgument(`world:anyone:${perms}`)).toEqual({
+    acl: [{ scheme: 'world', id: 'anyone', perms: 3 }],
+    complaints: [expect.stringContaining('Unknown perm type: ')],
+    isVoided: false,
+  })
 })
 
 test('a trailing comma is ignored', () => {
-  expect(parseAclArgument('world:anyone:r,')).toEqual({ acl: [{ scheme: 'world', id: 'anyone', perms: 1 }], complaints: [] })
+  expect(parseAclArgument('world:anyone:r,')).toEqual({
+    acl: [{ scheme: 'world', id: 'anyone', perms: 1 }],
+    complaints: [],
+    isVoided: false,
+  })
 })

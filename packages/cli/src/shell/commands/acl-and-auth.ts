@@ -2,11 +2,11 @@
 
 import { isZooKeeperError } from '@tskeeper/client'
 import { untrustedTextFormatter } from '../../command/environment.ts'
-import { refuseInvalidUtf8, ShellError } from '../../command/shell-error.ts'
-import { aclLines, parseAclArgument } from '../../text/acl-text.ts'
+import { refuseInvalidUtf8 } from '../../command/shell-error.ts'
+import { aclLines } from '../../text/acl-text.ts'
 import { aclJson, statJson } from '../../text/json-values.ts'
 import { statLines } from '../../text/stat-text.ts'
-import { maxArgumentsWithAclCheck, SuperfluousWordsError } from '../argument-count.ts'
+import { maxArgumentsWithAclCheck, readAclArgument, SuperfluousWordsError } from '../argument-count.ts'
 import type {
   CommandContext,
   CommandInvocation,
@@ -69,9 +69,7 @@ async function getAcl(call: CommandInvocation, context: ReadCommandContext): Pro
 
 async function setAcl(call: CommandInvocation, context: CommandContext): Promise<CommandResult> {
   const { path } = call
-  const { acl, complaints } = parseAclArgument(call.words[1] ?? '')
-  for (const complaint of complaints) context.warn(complaint)
-  if (acl.length === 0) throw new ShellError('Acl is not valid : null', { code: 'INVALID_ACL' })
+  const acl = readAclArgument(call.words[1] ?? '', context.warn, 'Acl is not valid : null')
   const version = call.int('v') ?? -1
   if (!call.has('R')) {
     const stat = await context.client.setAcl(path, acl, { ...context.operation, version })

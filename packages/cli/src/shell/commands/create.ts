@@ -3,9 +3,8 @@ import { parentPath } from '@tskeeper/protocol'
 import { readDuration } from '@tskeeper/server/internal/offline/time-format'
 import { refuseInvalidUtf8, ShellError } from '../../command/shell-error.ts'
 import { TemporaryAclGrants } from '../../subtree/temporary-acl-grants.ts'
-import { parseAclArgument } from '../../text/acl-text.ts'
 import { keeperErrorText, toShellError } from '../../text/error-text.ts'
-import { maxArgumentsWithAclCheck } from '../argument-count.ts'
+import { maxArgumentsWithAclCheck, readAclArgument } from '../argument-count.ts'
 import {
   type CommandInvocation,
   type CommandResult,
@@ -55,10 +54,9 @@ async function create(call: CommandInvocation, context: SessionCommandContext): 
   const [, first, second] = call.words
   const hasFile = call.has(DATA_FILE_OPTION.name)
   const aclText = hasFile ? first : second
-  const acl = aclText === undefined ? null : parseAclArgument(aclText)
-  for (const complaint of acl?.complaints ?? []) context.warn(complaint)
-  if (acl !== null && acl.acl.length === 0) throw invalidAcl(keeperErrorText('INVALID_ACL', null), null)
-  const options: CreateOptions = { ...kind, ...context.operation, ...(acl === null ? {} : { acl: acl.acl }) }
+  const refusal = invalidAcl(keeperErrorText('INVALID_ACL', null), null).message
+  const acl = aclText === undefined ? null : readAclArgument(aclText, context.warn, refusal)
+  const options: CreateOptions = { ...kind, ...context.operation, ...(acl === null ? {} : { acl }) }
   const data = await readDataArgument(call, first, context)
   const createNode = (): Promise<string> => context.client.create(path, data, options)
   const explain = (error: unknown): never => {
