@@ -218,7 +218,11 @@ test("doctor --config only notes a file that Apache's running server may have in
 test.each([
   ['dataDir=./data', 'dataDir is a relative path', ['note']],
   ['dataDir=/data', 'relative path', []],
-  ['dataDir=/data', 'preferIPv4Stack', []],
+  ['dataDir=/data', 'preferIPv4Stack=true closes IPv6', ['note']],
+  ['dataDir=/data\nclientPortAddress=localhost', 'preferIPv4Stack=true closes IPv6', ['note']],
+  ['dataDir=/data\nclientPortAddress=127.0.0.1', 'preferIPv4Stack', []],
+  ['dataDir=/data\nlistenOnIPv4Only=false', 'preferIPv4Stack', []],
+  ['dataDir=/data\nlistenOnIPv4Only=true', 'preferIPv4Stack', []],
 ])('with %j and the flag for IPv4, doctor --config reports "%s" as %j', async (lines, text, severities) => {
   const directory = createServerDirectory()
   onTestFinished(() => removeServerDirectory(directory))

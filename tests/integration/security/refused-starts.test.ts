@@ -12,6 +12,7 @@ import { isPosix } from '../../support/system.ts'
 
 const KEY = join(import.meta.dirname, '../../support/golden/tls/server.pem')
 const TLS = ['secureClientPort=@', 'secureClientPortAddress=127.0.0.1', `ssl.keyStore.location=${KEY}`]
+const UNIFIED = ['client.portUnification=true', `ssl.keyStore.location=${KEY}`]
 const MEMBER = ['dataDir=../member', 'initLimit=5', 'syncLimit=5', 'standaloneEnabled=false', 'server.1=127.0.0.1:@:@']
 const BASE = [
   'dataDir=./data',
@@ -38,9 +39,10 @@ test.each<[reason: string, lines: string[], hasRunElsewhere?: boolean]>([
   ['enforce.auth.schemes protects nothing', ['enforce.auth.schemes=digest']],
   ['ssl.trustStore.location is not set', TLS],
   ['ssl.trustStore.location is not set', [...TLS, 'ssl.clientAuth=want', 'X509AuthenticationProvider.superUser=CN=root']],
-  ['set ssl.quorum.clientAuth=none', [...MEMBER, 'sslQuorum=true', `ssl.quorum.keyStore.location=${KEY}`]],
+  ['ssl.trustStore.location is not set', [...UNIFIED, 'X509AuthenticationProvider.superUser=CN=root']],
+  ['ssl.quorum.trustStore.location is not set', [...MEMBER, 'sslQuorum=true', `ssl.quorum.keyStore.location=${KEY}`]],
   [
-    'set admin.needClientAuth=false',
+    'Only if everybody may connect without a certificate, set admin.needClientAuth=false',
     ['admin.forceHttps=true', 'admin.needClientAuth=true', `ssl.quorum.keyStore.location=${KEY}`],
   ],
   ['names no directory', ['dataDir=./data # on the fast disk']],
@@ -59,13 +61,26 @@ test.each<[reason: string, lines: string[], hasRunElsewhere?: boolean]>([
   const before = readdirSync(directory, { recursive: true })
 
   const environment = new FakeEnvironment({}, here)
-  expect(await runCommand(['doctor', '--json', '--config', path], environment)).toBe(2)
-  expect(JSON.parse(environment.stdout).findings).toContainEqual(
-    expect.objectContaining({ severity: 'error', problem: expect.stringContaining(reason) }),
-  )
+  const exitCode = await runCommand(['doctor', '--json', '--config', path], environment)
+  // These refusals come after the file has loaded, so the other checks can run.
+  if (/location is not set|Only if|no directory|last start/.test(reason)) {
+    const finding = expect.objectContaining({ severity: 'error', problem: expect.stringContaining(reason) })
+    expect([exitCode, JSON.parse(environment.stdout).findings]).toEqual([2, expect.arrayContaining([finding])])
+  } else {
+    expect([exitCode, environment.stderr]).toEqual([3, expect.stringContaining(reason)])
+  }
   const refusal = await start(path, here).catch((error: Error) => `${error.message} ${messageOf(error.cause)}`)
   expect(refusal).toContain(reason)
+  expect(refusal).not.toContain('ssl.quorum.clientAuth')
   expect(readdirSync(directory, { recursive: true })).toEqual(before)
+})
+
+test('a unified port needs no trust store, because it admits clients without a certificate anyway', async () => {
+  const directory = createServerDirectory()
+  onTestFinished(() => removeServerDirectory(directory))
+  const lines = ['dataDir=./data', `clientPort=${await freePort()}`, 'clientPortAddress=127.0.0.1', 'admin.enableServer=false']
+  writeFileSync(join(directory, 'zoo.cfg'), [...lines, ...UNIFIED].join('\n'))
+  await expect(start(join(directory, 'zoo.cfg'), directory)).resolves.toBeUndefined()
 })
 
 test.runIf(isPosix)('a start through a link to the file finds the record of its data', async () => {

@@ -22,12 +22,11 @@ import {
 import { queryEnsemble } from '../survey/query-ensemble.ts'
 import { fetchAnonymousBackupChecks } from './checks/anonymous-backups.ts'
 import { extendCheckToArchives } from './checks/archives.ts'
-import { invalidConfigFinding } from './checks/config-file.ts'
 import { fetchUnprotectedNodeChecks } from './checks/inherited-acls.ts'
 import { securityChecks } from './checks/security.ts'
 import { DOCTOR_CHECKS, uncheckedMembers } from './checks.ts'
 import { type DoctorCheck, type Finding, findingFactory, type Severity } from './finding.ts'
-import { checkRelativePaths } from './host-differences.ts'
+import { checkIpv4Flag, checkRelativePaths } from './host-differences.ts'
 import { examineKeytabs } from './keytabs.ts'
 import { EDITED_CONFIG_FINDING, examineMigration } from './migration.ts'
 import {
@@ -42,8 +41,6 @@ import {
 const EXIT_CODES: Readonly<Record<Severity, number>> = { error: 2, warning: 1, note: 0 }
 /** The exit code if no check could run, for example because of invalid arguments. */
 const EXIT_UNKNOWN = 3
-/** Errors that say nothing about the server's start, because this command cannot read a file. */
-const UNREADABLE = /EACCES|EISDIR|permission denied|file is missing/i
 
 const SYNTAX = {
   command: 'tskeeper doctor',
@@ -52,7 +49,7 @@ const SYNTAX = {
     'Checks an ensemble, and explains each problem and its remedy. It changes nothing, and contacts only the members and, to check a local keytab, the KDC.\n' +
     'HOST:PORT is the client port of a member (default port: 2181). One member is enough to find the others. ' +
     "The default is TSKEEPER_SERVER, or else this machine's zoo.cfg, or else localhost:2181.\n" +
-    'Exit code: 0 if all checks pass, 1 for warnings, 2 for errors, 3 if the checks could not run.',
+    'Exit code: 0 if all checks pass, 1 for warnings, 2 for errors, 3 if the checks could not run, as with an invalid file and no HOST:PORT.',
   options: {
     server: { ...ENSEMBLE_CONNECT_OPTIONS.server, help: 'the same as HOST:PORT' },
     admin: ENSEMBLE_CONNECT_OPTIONS.admin,
@@ -92,9 +89,7 @@ export async function runDoctor(args: readonly string[], environment: Environmen
   try {
     const given = readCommandLine(SYNTAX, args, environment)
     if (given?.values.pid !== undefined) return await reportMigration(given, environment)
-    if (given === null) return 0
-    const examined = await examine(given, environment)
-    return 'severity' in examined ? reportInvalidConfig(examined, given, environment) : report(examined, given, environment)
+    return given === null ? 0 : report(await examine(given, environment), given, environment)
   } catch (error) {
     if (!(error instanceof CommandError)) throw error
     environment.error(`${error.message}\n`)
@@ -123,15 +118,7 @@ async function reportMigration({ values, positionals }: DoctorArguments, environ
   return exitCode
 }
 
-function reportInvalidConfig(finding: Finding, { values }: DoctorArguments, environment: Environment): number {
-  const findings = [{ check: 'configuration file', ...finding }]
-  const report = { members: [], leaderId: null, findings, passed: [], unchecked: [] }
-  environment.out(values.json ? `${JSON.stringify(report, null, 2)}\n` : findingText(finding))
-  return EXIT_CODES.error
-}
-
-/** Returns a single finding if the configuration is invalid, and so names no server to ask. */
-async function examine({ values, positionals }: DoctorArguments, environment: Environment): Promise<Examination | Finding> {
+async function examine({ values, positionals }: DoctorArguments, environment: Environment): Promise<Examination> {
   const configPath = values.config === undefined ? null : resolve(environment.workingDirectory, values.config)
   // With `--config`, ignore TSKEEPER_SERVER, because the file identifies the server to check.
   const named = await explicitDiscoverySeeds(
@@ -144,8 +131,6 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
   const localConfig = path === null ? null : readLocalConfig(path, { variables, workingDirectory: environment.workingDirectory })
   const sources = flags === null ? [] : jvmFlagSourceFindings(flags)
   if (localConfig?.config === null) for (const { problem } of sources) environment.error(`${problem}\n`)
-  if (named === null && localConfig?.config === null && !UNREADABLE.test(localConfig.info.error ?? ''))
-    return invalidConfigFinding(localConfig.info)
   const start = named ?? (localConfig === null ? await defaultDiscoverySeeds() : seedsFromLocalConfig(localConfig))
   const withFile =
     localConfig === null ? start : { ...start, membership: localConfig.info.membership, known: endpointsFromConfig(localConfig) }
@@ -177,6 +162,7 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
     const passed = await passedStartupChecks(members, localConfig.config, settings, connector)
     const directories = new Map([...settings].filter(([key]) => key === 'dataDir' || key === 'dataLogDir'))
     sources.push(...checkRelativePaths(directories, environment.workingDirectory, 'note'))
+    sources.push(...checkIpv4Flag(localConfig.config))
     sources.push(...(await findStartupProblems(localConfig.config, flags, keytabs, passed)))
   }
   const isNew = ({ problem }: { problem: string }): boolean => members.every((each) => each.diagnosis?.loopback_only !== problem)

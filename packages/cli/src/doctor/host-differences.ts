@@ -14,6 +14,18 @@ import { launcherAdvice } from '../init/server-settings.ts'
 import type { ApacheProcess } from './apache-process.ts'
 import { type Finding, findingFactory, skippedCheckFinding } from './finding.ts'
 
+/** Reports Java's flag if it closes IPv6 on a port, because a launcher often sets it without the operator's knowledge. */
+export function checkIpv4Flag(config: ServerConfig): Finding[] {
+  // Only the flag has exemptions; `listenOnIPv4Only` has none.
+  if (config.ipv4Exemptions.length === 0 || listeningPorts(config).every(({ host }) => isIPv4(host))) return []
+  const closed = findingFactory(
+    'note',
+    'Clients that use IPv6, also through ::1, cannot connect after the next start.',
+    'For such clients, set listenOnIPv4Only=false before you restart the server. Otherwise set it to true.',
+  )
+  return [closed('-Djava.net.preferIPv4Stack=true closes IPv6.')]
+}
+
 export function compareAddressFamilies(apache: ApacheProcess, config: ServerConfig, ours: ServerSettingsMap): Finding[] {
   if (listeningPorts(config).every(({ host }) => isIPv4(host))) return []
   // Any other word than `true` leaves IPv6 open, but only `false` shows that this is intended.

@@ -31,7 +31,7 @@ test('an invalid configuration file is reported with the reason', async () => {
     const path = join(folder, 'zoo.cfg')
     writeFileSync(path, 'clientPort=2181\n')
     const message = `A server cannot start with ${path}: dataDir is not set: name the directory`
-    expect(await doctor('--config', path)).toEqual([2, expect.stringContaining(message)])
+    expect(await doctor('--config', path)).toEqual([3, expect.stringContaining(message)])
     expect(await doctor('--config', `${path}.gone`)).toEqual([3, expect.stringContaining('file is missing')])
   } finally {
     rmSync(folder, { recursive: true, force: true })

@@ -30,8 +30,9 @@ export function checkDataLocation(config: ServerConfig, disk: Disk): void {
     const recorded = disk.exists(wanted) ? undefined : readRecord(config, disk).get(`${key}:${text}`)
     if (recorded === undefined || !holdsData(disk, `${recorded}/${VERSION_DIRECTORY}`)) continue
     throw new StartupError(
-      `${key}=${text} means ${config[key]} in this working directory, but the data of the last start is in ${recorded}: ` +
-        `write ${formatProperty(key, recorded)}. For a new, empty database, run mkdir -p ${shellQuote(wanted)}`,
+      `${key}=${text} means ${config[key]} in this working directory, but the data of the last start is in ${recorded}. ` +
+        `If that was another server, whose configuration you have copied, run mkdir -p ${shellQuote(wanted)} for a new, empty database. ` +
+        `If it was this server, write ${formatProperty(key, recorded)}`,
       DATA_DIRECTORY_EXIT_CODE,
     )
   }

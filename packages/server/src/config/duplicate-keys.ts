@@ -43,21 +43,23 @@ export function droppedLines(repeated: readonly DuplicateKey[], fileName: string
   )
 }
 
-/** Throws `ConfigError` if a later `acl.inherit` line would leave the subtrees of an earlier one open. */
-export function rejectDroppedInheritance(repeated: readonly DuplicateKey[]): void {
+/** An error if a later `acl.inherit` line would leave the subtrees of an earlier one open. */
+export function droppedInheritanceErrors(repeated: readonly DuplicateKey[]): ConfigError[] {
   const lines = repeated.find(({ name }) => name === 'acl.inherit')
-  if (lines === undefined) return
+  if (lines === undefined) return []
   const pathsOf = (line: string): string[] =>
     line
       .slice(line.indexOf('=') + 1)
       .match(/[^,\s][^,]*/g)
       ?.map((path) => path.trim()) ?? []
   const counting = pathsOf(lines.counting)
-  if (counting.includes('/') || lines.dropped.flatMap(pathsOf).every((path) => counting.includes(path))) return
-  throw new ConfigError(
-    `only the last of these lines would count: ${[...lines.dropped, lines.counting].join(' and ')}`,
-    'keep one line, with / for all subtrees, or with a list, as in acl.inherit=/app,/kafka',
-  )
+  if (counting.includes('/') || lines.dropped.flatMap(pathsOf).every((path) => counting.includes(path))) return []
+  return [
+    new ConfigError(
+      `only the last of these lines would count: ${[...lines.dropped, lines.counting].join(' and ')}`,
+      'keep one line, with / for all subtrees, or with a list, as in acl.inherit=/app,/kafka',
+    ),
+  ]
 }
 
 /** Throws `ConfigError` if duplicate server ids leave a single voter, which would accept writes that no other server sees. */

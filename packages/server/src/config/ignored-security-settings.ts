@@ -57,15 +57,16 @@ const HARMLESS = anyOf(
 const SECURITY_WORDS =
   /sasl|kerberos|(trust|key) ?store|\b(ssl|m?tls|https|x ?509|cert(ificate)?s?|ciphers?|crl|ocsp|secure|security|auth|auth[nz]|authenticat\w+|authoriz\w+|login|jaas|krb5?|gssapi)\b/
 
-/** Throws `ConfigError` for the first line or flag that asks for a protection but would be ignored. */
-export function rejectIgnoredSecuritySettings(settings: Settings, config: ServerConfig): void {
-  for (const ignored of settings.ignored) checkIgnoredKey(ignored, settings, config)
-  checkSwitches(settings, config)
-  checkJavaSettings(settings, config)
+/** Yields an error for each line or flag that asks for a protection but would have no effect. */
+export function* securitySettingErrors(settings: Settings, config: ServerConfig, logger: Logger): Generator<ConfigError> {
+  for (const ignored of settings.ignored) yield* ignoredKeyErrors(ignored, settings, config)
+  yield* switchErrors(settings, config)
+  yield* javaSettingErrors(settings, config)
+  yield* ineffectiveSettingErrors(settings, config, logger)
 }
 
-/** Throws `ConfigError` for a valid security setting that has no effect because of another setting, or warns if that may be intended. */
-export function checkIneffectiveSecuritySettings(settings: Settings, config: ServerConfig, logger: Logger): void {
+/** Refuses a valid security setting that has no effect because of another setting, or warns if that may be intended. */
+function* ineffectiveSettingErrors(settings: Settings, config: ServerConfig, logger: Logger): Generator<ConfigError> {
   const { admin, clientTls, metricsEndpoint, peerTls, isDistributed } = config
   const hasClientTls = isInUse('ssl.', config)
   const isQuorumTlsDecided = ['sslQuorum', 'admin.forceHttps', 'admin.portUnification'].some((key) => settings.isSet(key))
@@ -91,7 +92,7 @@ export function checkIneffectiveSecuritySettings(settings: Settings, config: Ser
     [
       String.raw`ssl\.quorum\..+`,
       isDistributed && !isInUse('ssl.quorum.', config),
-      'the members talk in plain text. Set sslQuorum=true, or portUnification=true for a rolling change',
+      'the members talk in plain text. Set sslQuorum=true on all members at once, or portUnification=true for a rolling change',
       isQuorumTlsDecided || !hasQuorumStore,
     ],
     [
@@ -142,12 +143,12 @@ export function checkIneffectiveSecuritySettings(settings: Settings, config: Ser
     const names = isIdle ? requested.map(({ key }) => key).filter((key) => anyOf(keys).test(key)) : []
     if (names.length === 0) continue
     const problem = `${names.join(', ')} ${names.length > 1 ? 'protect' : 'protects'} nothing`
-    if (!isTolerated) throw new ConfigError(problem, `${reason}. Otherwise remove ${names.join(', ')}`)
-    logger.warn(`${problem}: ${reason}`)
+    if (isTolerated) logger.warn(`${problem}: ${reason}`)
+    else yield new ConfigError(problem, `${reason}. To stay without that protection, remove ${names.join(', ')}`)
   }
   const pattern = config.inheritingPaths.find((each) => /[*?[\]{}$%|^<>"']|:\/|\/\.{3}$/.test(each))
   if (pattern !== undefined && !config.skipAcl)
-    throw new ConfigError(
+    yield new ConfigError(
       `acl.inherit takes ${pattern} as the name of one node, not as a pattern or a list`,
       'name the parent: a path such as /app covers all nodes below it',
     )
@@ -159,7 +160,11 @@ export function checkIneffectiveSecuritySettings(settings: Settings, config: Ser
 /** A pattern of keys, whether they have no effect, why, and whether that only causes a warning. */
 type IneffectiveSettingRule = readonly [keys: string, isIdle: boolean, reason: string, isTolerated?: boolean]
 
-function checkIgnoredKey({ name, text: given, origin, isFromFile }: IgnoredKey, settings: Settings, config: ServerConfig): void {
+function* ignoredKeyErrors(
+  { name, text: given, origin, isFromFile }: IgnoredKey,
+  settings: Settings,
+  config: ServerConfig,
+): Generator<ConfigError> {
   const { key: bare, hasPrefix } = withoutPrefix(name)
   const isNegated = /^(disable\.?(admin|console)|(admin|console).*disable)/i.test(bare) && meansTrue(given)
   const [key, text] = isNegated ? [bare.replace(/disable/i, 'enable'), 'false'] : [bare, given]
@@ -171,21 +176,22 @@ function checkIgnoredKey({ name, text: given, origin, isFromFile }: IgnoredKey, 
   const isLacking =
     meant !== null && protects(meant.key, text) && isInUse(meant.key, config) && !isInEffect(meant, text, settings, config)
   const refusal = (remedy: string): ConfigError =>
-    new ConfigError(`${origin} would have no effect, and the server could admit more clients than you intend`, remedy)
+    new ConfigError(`${origin} would have no effect, and the server would run without that protection`, remedy)
 
   if (nearest !== null && meant !== null && (nearest === guessed || isTypo(key, nearest))) {
     if (!isLacking) return
     const locationText = isFromFile ? '' : ' in the configuration file'
     const value = isNegated ? '=false' : ''
     const spelling = isFromFile || meant.property === null ? `${meant.key}${value}${locationText}` : `-D${meant.property}${value}`
-    throw refusal(`write ${spelling}, or remove it`)
+    yield refusal(`write ${spelling}, or remove it`)
+    return
   }
   // Any other flag without the prefix belongs to Java or to another program.
   if (!isFromFile && !hasPrefix) return
   if (!isLacking && !(isOwnKey(key) && SECURITY_WORDS.test(wordsOf(key)) && !turnsProtectionOff(key, text))) return
   if (isDetailOfUnusedTls(key, config)) return
   const guess = meant === null || meant.type === 'pattern' || nearest === key ? '' : ` Did you mean ${meant.key}?`
-  throw refusal(`this version does not know that setting: correct it or remove it.${guess}`)
+  yield refusal(`this version does not know that setting: correct it or remove it.${guess}`)
 }
 
 /** Removes `zookeeper.`, also if it is misspelt, and the `-D` of a flag that was pasted into the file. */
@@ -264,16 +270,16 @@ function isInUse(key: string, config: ServerConfig): boolean {
 }
 
 /** Rejects values such as `yes` or `ture` for boolean security settings, because every value but `true` would turn them off. */
-function checkSwitches(settings: Settings, config: ServerConfig): void {
+function* switchErrors(settings: Settings, config: ServerConfig): Generator<ConfigError> {
   for (const { key } of configEntries) {
     const text = SWITCHES.test(key) ? (settings.given(key) ?? '') : ''
     if (text.toLowerCase() === 'true' || !meansTrue(text) || !isInUse(key, config)) continue
-    throw new ConfigError(`${settings.originOf(key)} would count as false`, 'write true or false, without quotes or a comment')
+    yield new ConfigError(`${settings.originOf(key)} would count as false`, 'write true or false, without quotes or a comment')
   }
 }
 
 /** Rejects JVM-only trust store and revocation settings. Ignoring them would trust public CAs or accept revoked certificates. */
-function checkJavaSettings(settings: Settings, config: ServerConfig): void {
+function* javaSettingErrors(settings: Settings, config: ServerConfig): Generator<ConfigError> {
   const flag = (name: string): string => settings.systemProperties.get(name) ?? ''
   const listeners: [string, TlsSettings | null][] = [
     ['ssl.', isInUse('ssl.', config) && config.clientTls.clientCertificate !== 'none' ? config.clientTls : null],
@@ -289,11 +295,11 @@ function checkJavaSettings(settings: Settings, config: ServerConfig): void {
     )
     if (source !== '' && unset !== undefined) {
       const remedy = `set ${unset.trustStore.key}.location to a file with the authorities that you trust`
-      throw new ConfigError(`${source} needs a JVM, and there is no other trust store`, remedy)
+      yield new ConfigError(`${source} needs a JVM, and there is no other trust store`, remedy)
     }
     if (meansTrue(flag('com.sun.net.ssl.checkRevocation')) && !settings.isSet(`${prefix}crl`)) {
-      const remedy = `set ${prefix}crl=true and put the revocation lists into the trust store, or set ${prefix}crl=false`
-      throw new ConfigError('-Dcom.sun.net.ssl.checkRevocation needs a JVM: the server would accept revoked certificates', remedy)
+      const remedy = `set ${prefix}crl=true and put the revocation lists into the trust store. To accept revoked certificates, set ${prefix}crl=false`
+      yield new ConfigError('-Dcom.sun.net.ssl.checkRevocation needs a JVM: the server would accept revoked certificates', remedy)
     }
   }
 }

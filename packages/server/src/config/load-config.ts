@@ -25,14 +25,14 @@ import {
 } from './client-addresses.ts'
 import {
   type DuplicateKey,
+  droppedInheritanceErrors,
   droppedLines,
   findDuplicateKeys,
   rejectAccidentalSingleVoter,
-  rejectDroppedInheritance,
   warnOfDuplicateKeys,
 } from './duplicate-keys.ts'
 import { formerMember } from './former-member.ts'
-import { checkIneffectiveSecuritySettings, rejectIgnoredSecuritySettings } from './ignored-security-settings.ts'
+import { securitySettingErrors } from './ignored-security-settings.ts'
 import { readIpv4Settings } from './ipv4-settings.ts'
 import { logFormatOf } from './log-format.ts'
 import { activeMembershipRecord } from './membership-fallback-file.ts'
@@ -265,11 +265,17 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
   const { values, ignored } = settings.report(isDistributed)
   const dropped = [...droppedLines(origin.repeated, origin.name), ...droppedLines(listed.repeated, dynamicConfigFile ?? '')]
   const config: ServerConfig = { ...read, report: { values, ignored: [...ignored, ...dropped] } }
-  rejectIgnoredSecuritySettings(settings, config)
-  rejectDroppedInheritance(origin.repeated)
-  checkIneffectiveSecuritySettings(settings, config, logger)
+  throwTogether([...securitySettingErrors(settings, config, logger), ...droppedInheritanceErrors(origin.repeated)])
   checkArchiveSettings(config, logger)
   return config
+}
+
+/** Throws one error with a line for each, so that a file can be corrected in one pass. */
+function throwTogether(errors: readonly ConfigError[]): void {
+  const [first] = errors
+  if (first === undefined) return
+  first.message = [...new Set(errors.map(({ message }) => message))].join('\n')
+  throw first
 }
 
 /** Invalid ensemble settings also stop a standalone server, because they show that the configuration is not as intended. */

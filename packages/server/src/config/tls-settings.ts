@@ -123,7 +123,7 @@ export function readMetricsTls(settings: Settings, isPlainAccepted: boolean): Ht
   if (isNeeded && trustStore.path === null) {
     throw new ConfigError(
       `${prefix}need.client.auth is true, but ${prefix}trustStore.location is not set`,
-      `set it to a file with the certificate authorities of the metrics clients, or set ${prefix}need.client.auth=false`,
+      `set it to a file with the certificate authorities of the metrics clients. Only if everybody may read the metrics, set ${prefix}need.client.auth=false`,
     )
   }
   return {

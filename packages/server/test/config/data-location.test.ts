@@ -31,15 +31,27 @@ class Machine {
 }
 
 test.each([
-  ['dataDir=./data', 'write dataDir=/a/data. For a new, empty database, run mkdir -p /b/data/version-2'],
-  ['dataDir=.', 'write dataDir=/a.'],
-  ['dataDir=daten/grün', 'is in /a/daten/grün:'],
-  ['dataDir=/data\ndataLogDir=logs', 'write dataLogDir=/a/logs.'],
+  ['dataDir=./data', 'If it was this server, write dataDir=/a/data'],
+  ['dataDir=.', /write dataDir=\/a$/],
+  ['dataDir=daten/grün', 'is in /a/daten/grün.'],
+  ['dataDir=/data\ndataLogDir=logs', 'write dataLogDir=/a/logs'],
 ])('with %j, a start from another directory is refused', (lines, remedy) => {
   const machine = new Machine(lines)
   const dataDir = machine.start('/a')
   expect(() => machine.start('/b')).toThrow(remedy)
   expect(machine.start('/a')).toBe(dataDir)
+})
+
+test("a copied configuration folder is first told how to get its own data, and leaves the original's alone", () => {
+  const machine = new Machine('dataDir=./data')
+  machine.start('/a')
+  for (const name of ['zoo.cfg', 'zoo.cfg.location'])
+    machine.write(`/b/conf/${name}`, Buffer.from(machine.disk.readFile(`/conf/${name}`)).toString())
+  expect(() => machine.start('/b', '/b/conf/zoo.cfg')).toThrow(
+    'is in /a/data. If that was another server, whose configuration you have copied, run mkdir -p /b/data/version-2',
+  )
+  machine.disk.makeDirectory('/b/data/version-2')
+  expect([machine.start('/b', '/b/conf/zoo.cfg'), machine.start('/a')]).toEqual(['/b/data', '/a/data'])
 })
 
 test('another spelling of the relative path is refused too', () => {
@@ -59,7 +71,7 @@ test.each<[string, (machine: Machine) => void]>([
   machine.start('/a')
   change(machine)
   const dataDir = machine.start('/b')
-  expect(() => machine.start('/c')).toThrow(`is in ${dataDir}:`)
+  expect(() => machine.start('/c')).toThrow(`is in ${dataDir}. `)
 })
 
 test('servers share a configuration directory, and members share one file', () => {

@@ -105,6 +105,22 @@ test('the refusal names the key and its file, but not its value', () => {
 
 const warningsOf = (base: string, added: string) =>
   linesAt(start(base, added).log, 'warn').filter((line) => /protects? nothing/.test(line))
+test('one refusal names every line that asks for a protection in vain', () => {
+  const lines =
+    'audit.enabled=true clientPortAdress=127.0.0.1 listenOnIPv4Only=yes admin.needClientAuth=true enforce.auth.schemes=digest acl.inherit=/a acl.inherit=/b/*'
+  expect(catchConfigError(() => start('PLAIN', lines)).cause?.split('\n')).toEqual(
+    [
+      'write audit.enable',
+      'write clientPortAddress',
+      'would count as false',
+      'admin.needClientAuth protects nothing',
+      'enforce.auth.schemes protects nothing',
+      'takes /b/* as',
+      'keep one line',
+    ].map((text) => expect.stringContaining(text)),
+  )
+})
+
 const PROMETHEUS = 'metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider'
 
 test.each([

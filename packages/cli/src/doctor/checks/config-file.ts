@@ -9,7 +9,16 @@ const IDLE_PROTECTION = / protects? nothing: /
 export function checkConfigFile(info: EnsembleInfo): readonly Finding[] {
   const { file } = info
   if (file === null) return []
-  if (file.error !== null) return [invalidConfigFinding(file)]
+  if (file.error !== null) {
+    return [
+      {
+        severity: 'error',
+        problem: `A server cannot start with ${file.path}: ${file.error}`,
+        meaning: 'A running server is not affected, but will fail at its next restart.',
+        remedy: 'Correct the file before you restart the server.',
+      },
+    ]
+  }
   const warnings = file.warnings.map(
     (problem): Finding => ({
       severity: IDLE_PROTECTION.test(problem) ? 'note' : 'warning',
@@ -19,15 +28,6 @@ export function checkConfigFile(info: EnsembleInfo): readonly Finding[] {
     }),
   )
   return [...warnings, ...changesSinceStart(info, file)]
-}
-
-export function invalidConfigFinding({ path, error }: NonNullable<EnsembleInfo['file']>): Finding {
-  return {
-    severity: 'error',
-    problem: `A server cannot start with ${path}: ${error}`,
-    meaning: 'A running server is not affected, but will fail at its next restart.',
-    remedy: 'Correct the file before you restart the server.',
-  }
 }
 
 function changesSinceStart(info: EnsembleInfo, file: NonNullable<EnsembleInfo['file']>): readonly Finding[] {

@@ -86,7 +86,8 @@ const ITEMS: Readonly<Record<SecurityItem, Finding>> = {
     severity: 'note',
     problem: 'Members do not authenticate each other.',
     meaning: 'Everybody who reaches the quorum and election ports can join the ensemble.',
-    remedy: 'Open these ports to members only, or set sslQuorum=true or quorum.auth.serverRequireSasl=true.',
+    remedy:
+      'Open these ports to members only, or set sslQuorum=true with ssl.quorum.clientAuth=need, or quorum.auth.serverRequireSasl=true.',
   },
   HTTPS: {
     severity: 'note',

@@ -12,20 +12,25 @@ export function checkTrustStores(config: ServerConfig): void {
   const isIdentityUsed =
     clientTls.superUser !== null || (config.isEnforceAuthEnabled && config.enforceAuthSchemes.includes('x509'))
   const isNeeded = (tls: TlsSettings | null): boolean => tls?.clientCertificate === 'need'
-  const listeners: [tls: TlsSettings | null, isDeciding: boolean, alternative: string][] = [
+  // A unified port admits clients without TLS, so a certificate is as optional there as with `want`.
+  const isRequired = isNeeded(clientTls) && config.secureClientPort !== null
+  const listeners: [tls: TlsSettings | null, isDeciding: boolean, alternative: string | null][] = [
     [
       hasClientTls(config) ? clientTls : null,
-      isNeeded(clientTls) || (clientTls.clientCertificate === 'want' && isIdentityUsed),
-      'ssl.clientAuth=none',
+      isRequired || (clientTls.clientCertificate !== 'none' && isIdentityUsed),
+      // Without certificates, their identities would be lost too.
+      isIdentityUsed ? null : 'ssl.clientAuth=none',
     ],
-    [peerTls, isNeeded(peerTls), 'ssl.quorum.clientAuth=none'],
+    // Without certificates, anybody could join the ensemble and read all data.
+    [peerTls, isNeeded(peerTls), null],
     [admin.isEnabled ? admin.tls : null, isNeeded(admin.tls), 'admin.needClientAuth=false'],
   ]
   for (const [tls, isDeciding, alternative] of listeners) {
     // A missing key store has an error of its own.
     if (tls === null || !isDeciding || tls.keyStore.path === null || tls.trustStore.path !== null) continue
+    const opening = alternative === null ? '' : `. Only if everybody may connect without a certificate, set ${alternative}`
     throw new StartupError(
-      `${tls.trustStore.key}.location is not set, so a certificate of any public authority would be admitted: set it to a file with the authorities that you trust. To ask for no certificate, set ${alternative}`,
+      `${tls.trustStore.key}.location is not set, so a certificate of any public authority would be admitted: set it to a file with the authorities that you trust${opening}`,
       EXIT_BAD_CONFIG,
     )
   }

@@ -31,6 +31,18 @@ test.each<[keyof SecurityChecklist, string, string[], string]>([
   expect(checklist(closed)[item]).toEqual([])
 })
 
+test.each([
+  ['sslQuorum=false', ['neither TLS nor a login required']],
+  ['portUnification=true', ['neither TLS nor a login required']],
+  ['ssl.quorum.clientAuth=none', ['TLS with ssl.quorum.clientAuth=none']],
+  ['ssl.quorum.clientAuth=want', ['TLS with ssl.quorum.clientAuth=want']],
+  ['ssl.quorum.clientAuth=need', []],
+])('with %s, the links between members are reported as %j', (line, subjects) => {
+  const ensemble = 'dataDir=/d\nclientPort=2181\ninitLimit=5\nsyncLimit=2\nserver.1=a:2888:3888\nserver.2=b:2888:3888'
+  const { config } = load(`${ensemble}\nsslQuorum=true\n${line}`, { files: { '/d/myid': '1' } })
+  expect(runBlocking(securityChecklist(config, new FakeServerView()))['links between members']).toEqual(subjects)
+})
+
 test('a restrictive ACL on the root protects restore only while ACLs are checked', () => {
   const view = new FakeServerView()
   view.openSystemNodes = () => ({ isRootAdministered: false, changeable: [] })

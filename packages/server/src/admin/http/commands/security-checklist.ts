@@ -45,7 +45,8 @@ export function* securityChecklist(config: ServerConfig, view: ServerView): Disk
   const needsCertificate = config.clientPort === null && clientTls.clientCertificate === 'need'
   const admitsAnonymous = !needsCertificate && (schemes.length === 0 || schemes.includes('ip') || schemes.includes('digest'))
   const freeCommands = isRootAdministered || config.skipAcl ? exposedBackupCommands(config) : []
-  const areLinksClosed = (peerTls?.isSpoken === true && !peerTls.isPortUnified) || sasl.quorum?.serverRequires === true
+  const isTlsRequired = peerTls?.isSpoken === true && !peerTls.isPortUnified
+  const areLinksClosed = (isTlsRequired && peerTls.clientCertificate === 'need') || sasl.quorum?.serverRequires === true
   return {
     'restore without login': freeCommands.map((command) => `${command} on ${admin.address}`),
     skipACL: when(config.skipAcl, 'skipACL=yes'),
@@ -61,7 +62,10 @@ export function* securityChecklist(config: ServerConfig, view: ServerView): Disk
     administrator: when(!hasSuperUser(config), 'no super user'),
     'anonymous clients': when(admitsAnonymous, 'no SASL login or certificate required'),
     'TLS for clients': when(config.clientPort !== null && !isLoopback(config.clientPortAddress), `port ${view.clientPort}`),
-    'links between members': when(config.isDistributed && !areLinksClosed, 'neither TLS nor a login required'),
+    'links between members': when(
+      config.isDistributed && !areLinksClosed,
+      isTlsRequired ? `TLS with ssl.quorum.clientAuth=${peerTls.clientCertificate}` : 'neither TLS nor a login required',
+    ),
     HTTPS: when(isAdminRemote && admin.tls?.isPlainAccepted !== false, 'plain HTTP'),
     'connection limits': [...when(config.maxClientCnxns <= 0, 'maxClientCnxns'), ...when(config.maxCnxns <= 0, 'maxCnxns')],
     'hard quotas': when(!config.enforceQuota, 'enforceQuota=false'),
