@@ -3,7 +3,7 @@
 import type { Acl } from '@tskeeper/protocol'
 import { ShellError } from '../command/shell-error.ts'
 import { parseAclArgument } from '../text/acl-text.ts'
-import type { CommandInvocation } from './command.ts'
+import type { CommandContext, CommandInvocation } from './command.ts'
 
 /** Thrown for a line with extra arguments, which Apache's shell silently ignores. */
 export class SuperfluousWordsError extends ShellError {}
@@ -12,9 +12,9 @@ export class SuperfluousWordsError extends ShellError {}
 export class VoidedAclError extends ShellError {}
 
 /** Reads an ACL argument, and prints its complaints. Throws `refusal` if it is invalid. */
-export function readAclArgument(text: string, warn: (line: string) => void, refusal: string): readonly Acl[] {
+export function readAclArgument(text: string, context: Pick<CommandContext, 'warn'>, refusal: string): readonly Acl[] {
   const { acl, complaints, isVoided } = parseAclArgument(text)
-  for (const complaint of complaints) warn(complaint)
+  for (const complaint of complaints) context.warn(complaint)
   if (acl.length === 0) throw new (isVoided ? VoidedAclError : ShellError)(refusal, { code: 'INVALID_ACL' })
   return acl
 }

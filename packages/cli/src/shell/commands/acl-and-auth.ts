@@ -69,7 +69,7 @@ async function getAcl(call: CommandInvocation, context: ReadCommandContext): Pro
 
 async function setAcl(call: CommandInvocation, context: CommandContext): Promise<CommandResult> {
   const { path } = call
-  const acl = readAclArgument(call.words[1] ?? '', context.warn, 'Acl is not valid : null')
+  const acl = readAclArgument(call.words[1] ?? '', context, 'Acl is not valid : null')
   const version = call.int('v') ?? -1
   if (!call.has('R')) {
     const stat = await context.client.setAcl(path, acl, { ...context.operation, version })

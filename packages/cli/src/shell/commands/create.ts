@@ -55,7 +55,7 @@ async function create(call: CommandInvocation, context: SessionCommandContext): 
   const hasFile = call.has(DATA_FILE_OPTION.name)
   const aclText = hasFile ? first : second
   const refusal = invalidAcl(keeperErrorText('INVALID_ACL', null), null).message
-  const acl = aclText === undefined ? null : readAclArgument(aclText, context.warn, refusal)
+  const acl = aclText === undefined ? null : readAclArgument(aclText, context, refusal)
   const options: CreateOptions = { ...kind, ...context.operation, ...(acl === null ? {} : { acl }) }
   const data = await readDataArgument(call, first, context)
   const createNode = (): Promise<string> => context.client.create(path, data, options)
