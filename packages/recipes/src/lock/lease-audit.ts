@@ -7,12 +7,15 @@
 //   the node is missing                                       lost, unless an unanswered delete of this client explains it
 //   the session has expired                                   lost
 //   no reply, but the session was certainly alive at the end  kept
-//   no reply, and the session was suspect at the end          lost, unless a reply comes within another session timeout
+//   no reply, and the session was suspect at the end          lost, unless the client is connected and gets a reply soon
 
 import { isZooKeeperError, TransactionError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { checks } from '../argument-rules.ts'
 import { isSessionExpiredError, retryInSession } from '../session/retry.ts'
 import type { ContenderNode } from '../wait-queue/contender-node.ts'
+
+/** How long a connected client waits for evidence. After a process pause, that includes the time to replace its stale connection. */
+const EVIDENCE_WAIT_MS = 2_000
 
 /** Why a lease was lost, or null if it was kept. */
 export type Loss = ZooKeeperError | null
@@ -102,7 +105,8 @@ export class LeaseAudit {
 
   #awaitEvidence(check: Promise<unknown> | null): Promise<Loss> {
     return new Promise((resolve) => {
-      const timer = this.#zk.runtime.timers.after(this.#zk.negotiatedTimeoutMs, () => resolve(unconfirmed(this.#path)))
+      const waitMs = this.#zk.state === 'connected' ? EVIDENCE_WAIT_MS : 0
+      const timer = this.#zk.runtime.timers.after(waitMs, () => resolve(unconfirmed(this.#path)))
       const finish = (loss: Loss): void => {
         timer.cancel()
         resolve(loss)

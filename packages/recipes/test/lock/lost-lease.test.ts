@@ -3,26 +3,26 @@
 import { inspect } from 'node:util'
 import { type ClientOptions, isZooKeeperError, nodeRuntime, type ZooKeeper } from '@tskeeper/client'
 import { describe, expect, test } from 'vitest'
-import { type Lease, Lock, MultiLock, ReadWriteLock, ReentrantLock, Semaphore } from '../../src/index.ts'
+import { type Lease, Lock, MultiLock, ReadWriteLock, ReentrantLock, Semaphore, type WaitOptions } from '../../src/index.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
 type Task = (lease: Lease) => Promise<string>
 
-const KINDS: Readonly<Record<string, (zk: ZooKeeper, task: Task) => Promise<string>>> = {
-  lock: (zk, task) => new Lock(zk, '/app/a').withLock(task),
-  'lock of a view': (zk, task) => new Lock(zk.at('/app'), '/a').withLock(task),
-  reader: (zk, task) => new ReadWriteLock(zk, '/app/a').read.withLock(task),
-  writer: (zk, task) => new ReadWriteLock(zk, '/app/a').write.withLock(task),
-  'reentrant lock': (zk, task) => new ReentrantLock(zk, '/app/a').withLock('me', task),
-  'reentrant lock, twice': (zk, task) => {
+const KINDS: Readonly<Record<string, (zk: ZooKeeper, task: Task, wait?: WaitOptions) => Promise<string>>> = {
+  lock: (zk, task, wait) => new Lock(zk, '/app/a').withLock(task, wait),
+  'lock of a view': (zk, task, wait) => new Lock(zk.at('/app'), '/a').withLock(task, wait),
+  reader: (zk, task, wait) => new ReadWriteLock(zk, '/app/a').read.withLock(task, wait),
+  writer: (zk, task, wait) => new ReadWriteLock(zk, '/app/a').write.withLock(task, wait),
+  'reentrant lock': (zk, task, wait) => new ReentrantLock(zk, '/app/a').withLock('me', task, wait),
+  'reentrant lock, twice': (zk, task, wait) => {
     const lock = new ReentrantLock(zk, '/app/a')
-    return lock.withLock('me', () => lock.withLock('me', task))
+    return lock.withLock('me', () => lock.withLock('me', task, wait), wait)
   },
-  permit: (zk, task) => new Semaphore(zk, '/app/a', { permitsMax: 1 }).withLock(task),
-  'two permits': (zk, task) => new Semaphore(zk, '/app/a', { permitsMax: 3 }).withLock(task, { permits: 2 }),
-  'multi-lock': (zk, task) => MultiLock.of(zk, ['/app/a', '/app/b']).withLock(task),
-  'nested multi-lock': (zk, task) =>
-    new MultiLock(zk, [MultiLock.of(zk, ['/app/a', '/app/b']), new ReentrantLock(zk, '/app/c')]).withLock(task),
+  permit: (zk, task, wait) => new Semaphore(zk, '/app/a', { permitsMax: 1 }).withLock(task, wait),
+  'two permits': (zk, task, wait) => new Semaphore(zk, '/app/a', { permitsMax: 3 }).withLock(task, { permits: 2, ...wait }),
+  'multi-lock': (zk, task, wait) => MultiLock.of(zk, ['/app/a', '/app/b']).withLock(task, wait),
+  'nested multi-lock': (zk, task, wait) =>
+    new MultiLock(zk, [MultiLock.of(zk, ['/app/a', '/app/b']), new ReentrantLock(zk, '/app/c')]).withLock(task, wait),
 }
 
 interface Scene {
@@ -201,6 +201,48 @@ test('withLock rejects if no server ever confirms a suspect session', async () =
     return 'done'
   })
   await expect(running).rejects.toMatchObject(LOST)
+})
+
+test.each([
+  ['its session is suspect', LOST],
+  ["the caller's signal is aborted", { value: 'done' }],
+])('in an outage, withLock does not wait if %s, and its nodes are deleted later', async (_, expected) => {
+  await using world = await start()
+  const operator = await world.client()
+  for (const [kind, run] of Object.entries(KINDS)) {
+    const runtime = nodeRuntime()
+    let skewMs = 0
+    const clock = { nowMs: () => runtime.clock.nowMs(), monotonicMs: () => runtime.clock.monotonicMs() + skewMs }
+    const zk = await world.proxied({ sessionTimeoutMs: SESSION_TIMEOUT_MS, runtime: { ...runtime, clock } })
+    const stop = new AbortController()
+    let nodes: string[] = []
+    const task = async (): Promise<string> => {
+      nodes = await zk.getEphemerals('/app')
+      world.proxy.block()
+      await until(() => zk.state === 'suspended')
+      if (expected === LOST) skewMs += SESSION_TIMEOUT_MS
+      else stop.abort()
+      return 'done'
+    }
+    const outcome = await run(zk, task, { signal: stop.signal }).then(
+      (value) => ({ value }),
+      (error: unknown) => error,
+    )
+    expect(outcome, kind).toMatchObject(expected)
+    const { sessionId } = zk
+    world.proxy.unblock()
+    for (const node of nodes) await until(async () => (await operator.exists(node)) === null)
+    expect([nodes.length > 0, zk.sessionId, zk.state], kind).toEqual([true, sessionId, 'connected'])
+    await zk.close()
+  }
+})
+
+test("with a connection, withLock awaits its release although the caller's signal is aborted", async () => {
+  await using world = await start()
+  const [zk, operator] = [await world.client(), await world.client()]
+  const stop = new AbortController()
+  const task = (lease: Lease) => operator.delete(lease.path).then(() => stop.abort())
+  await expect(new Lock(zk, '/lock').withLock(task, { signal: stop.signal })).rejects.toMatchObject({ code: 'LEASE_LOST' })
 })
 
 test("the error gives the reason and the task's result, but does not print the result", async () => {
