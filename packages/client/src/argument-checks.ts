@@ -148,6 +148,20 @@ export const waitAdvice: NonNullable<rules.OptionAdvice['instead']> = {
   abortSignal: 'signal',
 }
 
+/**
+ * For calls that iterate, or run until they are stopped. A program may pass one `{ signal, deadlineMs }` to all its calls, so a time
+ * limit is refused only if nothing else would end the call.
+ */
+export const signalOnlyAdvice: NonNullable<rules.OptionAdvice['instead']> = {
+  ...rules.sameAdviceFor('deadlineMs timeoutMs', (given: { readonly signal?: unknown }, value: unknown, key: string) => {
+    if (given.signal || !isTimeLimit(value)) return null
+    const right =
+      'this call has no deadline: leave the key out, or stop the call after a time with { signal: AbortSignal.timeout(ms) }'
+    throw rules.unknownKeyError(key, right)
+  }),
+  abortSignal: 'signal',
+}
+
 /** The options of `close` and `release`. They are never refused, because the locks would stay held. */
 export const cleanupOptions: rules.Rule = {
   ...rules.lenient(

@@ -13,6 +13,7 @@ import {
   path,
   retry,
   signal,
+  signalOnlyAdvice,
   version,
   waitAdvice,
 } from './argument-checks.ts'
@@ -188,7 +189,8 @@ export const CLIENT_OPTION_RULES: rules.OptionRules<Options.ClientOptions> = {
   recipeTimeoutMs: defaultDeadline,
   renewSession: decisiveFlag,
   retryWrites: neverIgnored(withDefault(true, flag)),
-  name: orOff(clientName),
+  // Only a label, so no value stops the client.
+  name: rules.lenient('name', orOff(clientName)),
   logger: rules.logger,
   runtime: rule('a runtime such as nodeRuntime()', (value) =>
     ['clock', 'timers', 'random'].every((part) => part in Object(value)),
@@ -436,12 +438,8 @@ export function transactionBuilderRules<Builder>(
 // ---- the methods
 
 const ITERATION_ADVICE: Instead = {
-  abortSignal: 'signal',
+  ...signalOnlyAdvice,
   ...sameAdviceFor('watch watcher listener', errorForListener('use for await on the result')),
-  ...sameAdviceFor<Instead[string]>('deadlineMs timeoutMs', (given, value, key) => {
-    if (!given['signal'] && isTimeLimit(value)) throw rules.unknownKeyError(key, 'write { signal: AbortSignal.timeout(ms) }')
-    return null
-  }),
   linearizable: errorWhenSet('only single reads, such as get, can be linearizable'),
 }
 const iteration = { instead: { ...ITERATION_ADVICE, recursive: errorWhenSet('use observeTree') } }

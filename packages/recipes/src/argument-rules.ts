@@ -263,9 +263,7 @@ export const BLOCKING_OPTIONS_RULE: Rule = waitOptionsRule({}, BLOCKING_OPTION_H
 export const NON_BLOCKING_OPTIONS_RULE: Rule = rules.options(WAIT_OPTION_RULES, { instead: checks.waitAdvice })
 
 /** Hints for calls that accept a signal but no deadline. */
-export const NO_DEADLINE_OPTION_HINTS: checks.rules.OptionAdvice = {
-  instead: { abortSignal: 'signal', ...rules.sameAdviceFor('deadlineMs timeoutMs', 'signal: AbortSignal.timeout(ms)') },
-}
+export const NO_DEADLINE_OPTION_HINTS: checks.rules.OptionAdvice = { instead: checks.signalOnlyAdvice }
 
 /** Whether a value is a finite amount above 0, and so would change the result if it were taken as a limit or a delay. */
 export function isPositive(value: unknown): boolean {

@@ -239,6 +239,7 @@ const WARNED: readonly [string, (zk: ZooKeeper) => unknown][] = [
   ['is ignored', (zk) => new R.Lock(zk, '/a', 'host-7')],
   ['write { delayMs: ... }', (zk) => queueOf(zk).put('job', { delay: 0 })],
   ['write { delayMs: ... }', (zk) => queueOf(zk).put('job', { delay_ms: '10m', delayMs: 600_000 })],
+  ['message is ignored', (zk) => new R.ProgressReporter(zk, '/a', 'me', { done: 1, message: { step: 1 } }).close()],
   ['"tenant" is ignored', (zk) => queueOf(zk).put('job', { tenant: 'acme' })],
   ['"priority" is ignored', (zk) => queueOf(zk).put('job', { priority: 0 })],
   ["the consumer's queue", (zk) => queueOf(zk, { attemptsMax: 3 }).poll({ maxAttempts: 3 })],
@@ -369,6 +370,35 @@ test('iterators end with their signal, whether it is passed alone or as an optio
   for (const source of [cache, new R.Group(zk, '/group'), new R.LeaderObserver(zk, '/election')]) {
     for (const argument of [signal, { signal }]) expect((await source.changes(argument).next()).done).toBe(true)
   }
+})
+
+/** The calls that iterate, or run until they are stopped. */
+const ENDLESS: Readonly<Record<string, (zk: ZooKeeper, options: object) => unknown>> = {
+  leadUntilStopped: (zk, options) => new R.LeaderSelector(zk, '/a').leadUntilStopped(idle, options),
+  'ScheduledJob.run': (zk, options) => new R.ScheduledJob(zk, '/a', { schedule: 1 }).run(idle, options),
+  jobs: (zk, options) => queueOf(zk).jobs('waiting', options),
+  allFailures: (zk, options) => queueOf(zk).allFailures(options),
+  'LeaderLatch.states': (zk, options) => new R.LeaderLatch(zk, '/a').states(options),
+  'MaintainedNode.states': (zk, options) => new R.MaintainedNode(zk, '/a', '').states(options),
+  'subscription.states': (zk, options) => new R.Configuration(zk, '/a', JSON_CODEC).subscribe().states(options),
+  ...Object.fromEntries(
+    ['NodeCache', 'ChildrenCache', 'TreeCache', 'Group', 'LeaderObserver'].map((name) => [
+      `${name}.changes`,
+      (zk: ZooKeeper, options: object) => new R[name](zk, '/a').changes(options),
+    ]),
+  ),
+  observe: (zk, options) => zk.observe('/a', options),
+}
+
+test.each(Object.entries(ENDLESS))('%s ignores a deadline beside a signal, and proposes no other option', async (_, call) => {
+  warnings.length = 0
+  await call(fresh(), { signal: STOPPED, deadlineMs: 2_000 })
+  expect(warnings).toEqual([expect.stringContaining('"deadlineMs" is ignored; the known keys are')])
+})
+
+test.each(Object.entries(ENDLESS))('%s refuses a deadline that alone would have to end it', async (name, call) => {
+  const part = name === 'leadUntilStopped' ? 'signal' : 'leave the key out'
+  await expect((async () => call(fresh(), { deadlineMs: 2_000 }))()).rejects.toThrow(part)
 })
 
 test('a harmless unknown key gives one warning', async () => {

@@ -39,7 +39,7 @@ const PROGRESS = rules.options<Progress>(
   {
     done: rules.neverIgnored(rules.withDefault(0, rules.numeric(rules.rule('a finite number', Number.isFinite))), isPositive),
     total: rules.neverIgnored(rules.numeric(rules.rule('a number or null', (value) => typeof value === 'number'))),
-    message: rules.neverIgnored(stringLikeRule, (value) => typeof value === 'string'),
+    message: rules.neverIgnored(rules.lenient('message', stringLikeRule), (value) => typeof value === 'string'),
   },
   {
     instead: {
