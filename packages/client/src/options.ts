@@ -12,7 +12,8 @@ export interface ClientOptions {
   /**
    * Tells people which program this is, such as `billing-7f9c`. It is the default data of the client's nodes in locks, semaphores and
    * elections, so `tskeeper locks`, the console and `LeaderObserver` show it. A queue shows it as the worker of a running job. It
-   * identifies nothing, and replicas may share it. At most 200 characters. None by default.
+   * identifies nothing, and replicas may share it. A value that is no string of at most 200 characters is ignored
+   * with a warning. None by default.
    */
   readonly name?: string
   /**
@@ -39,8 +40,9 @@ export interface ClientOptions {
   /** The SASL mechanism that authenticates each new connection, such as `digestMd5('bob', 'secret')` or `kerberos()`. */
   readonly sasl?: SaslMechanism
   /**
-   * Retry policy of operations that do not set their own. `retries.none` by default. No policy repeats a read after a later write
-   * of the session that may change its result.
+   * Retry policy of operations that do not set their own. `retries.none` by default. A repeated read never sees a later write of the
+   * session: it is sent before such a write, or else rejects if the write may have been applied. Writes that a policy repeats do not
+   * keep their place among the calls.
    */
   readonly retry?: RetryPolicy
   /** Maximum request size in bytes. Set it to the servers' `jute.maxbuffer`. 1,048,575 by default. */

@@ -3,7 +3,13 @@ import { afterChange, isZooKeeperError, ZooKeeperError } from '../errors.ts'
 import type { OperationOptions, RetryPolicy } from '../options.ts'
 import { retries } from '../retry.ts'
 import type { ClientRuntime } from '../runtime/runtime.ts'
-import { type RequestOptions, WRITE_GUARD_OPTION, type WriteGuardWithServerPath } from '../session/request.ts'
+import {
+  OVERTAKEN_READ_TEXT,
+  type RequestOptions,
+  WRITE_GUARD_OPTION,
+  type WriteGuardWithServerPath,
+} from '../session/request.ts'
+import type { RetriedRead } from '../session/retried-reads.ts'
 import { normalizeDeadlineMs } from './arguments.ts'
 
 /** The client settings that retries need. */
@@ -13,14 +19,6 @@ export interface RetryContext {
   readonly retry: RetryPolicy
   /** The default deadline. */
   readonly requestTimeoutMs: number | null
-}
-
-/** A further condition for retries, besides the policy. */
-export interface RetryCondition {
-  /** Called just before each retry. If it returns false, the call rejects with its last error. */
-  mayRepeat(): boolean
-  /** Called when the call has settled. */
-  stop(): void
 }
 
 /** Appended to the error message of a call that was retried after a lost reply. */
@@ -40,7 +38,7 @@ export async function withRetries<T>(
   isIdempotent: boolean,
   options: OperationOptions | undefined,
   attempt: (options: OperationOptions) => Promise<T>,
-  condition?: RetryCondition,
+  read?: RetriedRead,
 ): Promise<T> {
   const policy = retryPolicyOf(context, options)
   const { clock, random } = context.runtime
@@ -48,24 +46,32 @@ export async function withRetries<T>(
   const limits = new CallLimits(context, options)
   let isInDoubt = false
   try {
+    let pending = attempt(limits.remaining())
     for (let count = 1; ; count++) {
       try {
-        return await attempt(limits.remaining())
+        return await pending
       } catch (error) {
         if (!isZooKeeperError(error) || !error.isRetryable || error.code === 'TIMEOUT') throw error
         if (error.mayHaveBeenApplied && !isIdempotent && !policy.repeatsAmbiguousWrites) throw error
         const delayMs = policy.nextDelayMs(count, clock.monotonicMs() - startedMs, error, random) ?? null
         if (delayMs === null || delayMs >= limits.remainingMs) throw error
         isInDoubt ||= error.mayHaveBeenApplied
-        await abortableSleep(context.runtime, delayMs, options?.signal)
-        if (condition?.mayRepeat() === false) throw error
+        await pauseThen(context.runtime, delayMs, options?.signal, read, () => {
+          if (read !== undefined && read.laterWriteCount > 0) throw overtakenError(error)
+          pending = attempt(limits.remaining())
+        })
       }
     }
   } catch (error) {
     throw isInDoubt ? afterChange(error, EARLIER_ATTEMPT_MAY_HAVE_APPLIED_TEXT) : error
   } finally {
-    condition?.stop()
+    read?.stop()
   }
+}
+
+function overtakenError(error: ZooKeeperError): ZooKeeperError {
+  if (error.message.includes(OVERTAKEN_READ_TEXT)) return error
+  return new ZooKeeperError(error.code, `${error.message}; ${OVERTAKEN_READ_TEXT}`, error)
 }
 
 /** The deadline, signal, guard and consistency of a call that makes several requests. */
@@ -111,17 +117,37 @@ export class CallLimits {
 
 /** Resolves after `delayMs`. Rejects with `ABORTED` if the signal is aborted first. */
 export function abortableSleep(runtime: ClientRuntime, delayMs: number, signal?: AbortSignal): Promise<void> {
+  return pauseThen(runtime, delayMs, signal, undefined, () => undefined)
+}
+
+/** Like `abortableSleep`, but `read` can end the pause early. Calls `next` at the very end of the pause, before any other request. */
+function pauseThen(
+  runtime: ClientRuntime,
+  delayMs: number,
+  signal: AbortSignal | undefined,
+  read: RetriedRead | undefined,
+  next: () => void,
+): Promise<void> {
   return new Promise((resolve, reject) => {
-    const onAbort = (): void => {
+    const end = (): void => {
+      read?.deferred.drain()
+      // A deferred write may have ended the pause already.
+      if (read?.endPause === null) return
       timer.cancel()
-      reject(new ZooKeeperError('ABORTED', 'aborted by the caller (ABORTED)', { cause: signal?.reason }))
-    }
-    const timer = runtime.timers.after(delayMs, () => {
       stopListening()
-      resolve()
-    })
-    const stopListening = whenAborted(signal, onAbort)
-    if (signal?.aborted === true) onAbort()
+      if (read !== undefined) read.endPause = null
+      try {
+        if (signal?.aborted === true)
+          throw new ZooKeeperError('ABORTED', 'aborted by the caller (ABORTED)', { cause: signal.reason })
+        resolve(next())
+      } catch (error) {
+        reject(error)
+      }
+    }
+    const timer = runtime.timers.after(delayMs, end)
+    const stopListening = whenAborted(signal, end)
+    if (read !== undefined) read.endPause = end
+    if (signal?.aborted === true) end()
   })
 }
 

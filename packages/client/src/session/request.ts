@@ -224,9 +224,12 @@ export function requestTooLargeError(request: AnyRequest, length: number, length
   )
 }
 
-/** The error for a read that is not sent again, because it could see a write that was made after it. */
+/** Why a read is not sent again, and what its caller can do. */
+export const OVERTAKEN_READ_TEXT =
+  'the read is not repeated, because a later write of this client may have changed its result; call again to read the present state'
+
 export function overtakenReadError({ subject, path }: AnyRequest, cause: Error | null): ZooKeeperError {
-  const message = `${subject}: the connection was lost, and a later write of this client may have changed the result (CONNECTION_LOSS)`
+  const message = `${subject}: the connection was lost; ${OVERTAKEN_READ_TEXT} (CONNECTION_LOSS)`
   const details = { path, wireCode: ABANDON_WIRE_CODES.CONNECTION_LOSS, cause: cause ?? undefined }
   return withoutFrames(() => new ZooKeeperError('CONNECTION_LOSS', message, details))
 }
