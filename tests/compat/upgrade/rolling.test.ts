@@ -4,11 +4,11 @@ import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { connect } from '@tskeeper/client'
 import { SERVER_VERSION } from '@tskeeper/server/internal/tools'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { judgeHistory } from '../../support/ensemble-history.ts'
 import { EnsembleLoad, LOAD_ROOT } from '../../support/ensemble-load.ts'
 import { ProcessEnsemble } from '../../support/process-ensemble.ts'
-import { fourLetterWord, freePort } from '../../support/server-process.ts'
+import { createServerDirectory, fourLetterWord, freePort, removeServerDirectory } from '../../support/server-process.ts'
 import { seededDraws } from '../../support/test-seed.ts'
 import { PREVIOUS, previousCheckout, REPOSITORY } from './previous-release.ts'
 
@@ -118,15 +118,69 @@ test('before the upgrade, doctor warns that a closed node will stop a backup job
     checkout: previousCheckout,
   })
   const server = `127.0.0.1:${ensemble.portsOf(1).client}`
-  const findings = (): unknown[] => {
-    const words = [join(REPOSITORY, 'packages/cli/dist/bundle/main.js'), 'doctor', '--json', server]
+  const findings = (...options: string[]): unknown[] => {
+    const words = [
+      join(REPOSITORY, 'packages/cli/dist/bundle/main.js'),
+      'doctor',
+      '--json',
+      ...(options.length > 0 ? options : [server]),
+    ]
     const report = JSON.parse(spawnSync(process.execPath, words, { encoding: 'utf8' }).stdout)
     return report.findings.filter(({ check }: { check: string }) => check === 'backups after the upgrade')
   }
   await using zk = await connect(server)
   await zk.create('/app')
   expect(findings()).toEqual([])
+  // Commands do not count 0.0.0.0 as loopback.
+  const remote = `0.0.0.0:${adminPorts[0]}`
+  const authority = ['--ca', join(REPOSITORY, 'tests/support/golden/tls/authority.pem')]
+  expect(findings('--admin', remote, ...authority)).toContainEqual(
+    expect.objectContaining({ severity: 'warning', remedy: expect.stringContaining(`--admin http://${remote}`) }),
+  )
   await zk.create('/app/closed', '', { acl: [{ scheme: 'ip', id: '192.0.2.1', perms: 31 }] })
   expect(findings()).toMatchObject([{ severity: 'warning', problem: expect.stringContaining('may not read /app/closed') }])
   expect(findings()).toMatchObject([{ remedy: expect.stringContaining(`tskeeper shell --server ${server} setAcl / `) }])
+})
+
+test.each([
+  ['world:anyone:cdrwa,digest:app:aGFzaA==:cdrwa', []],
+  ['world:anyone:r,digest:app:aGFzaA==:cdrwa', ['backup', 'restore']],
+  ['world:anyone:ra,digest:app:aGFzaA==:cdrwa', ['restore']],
+  ['world:anyone:r,ip:192.0.2.1:cdrwa', ['restore']],
+  ['world:anyone:cdwa', ['backup', 'restore']],
+])('doctor predicts what the upgraded server refuses with a node of %s: %j', async (text, refused) => {
+  const adminPorts = await Promise.all(MEMBERS.map(() => freePort()))
+  let checkout = previousCheckout()
+  await using ensemble = await ProcessEnsemble.start(MEMBERS, {
+    config: {
+      'admin.enableServer': 'true',
+      'admin.serverAddress': '127.0.0.1',
+      'admin.rateLimiterIntervalInMS': 0,
+    },
+    memberConfig: (id) => ({ 'admin.serverPort': adminPorts[id - 1] ?? 0 }),
+    checkout: () => checkout,
+  })
+  const server = `127.0.0.1:${ensemble.portsOf(1).client}`
+  const directory = createServerDirectory('upgrade-backups')
+  onTestFinished(() => removeServerDirectory(directory))
+  const run = (...words: string[]) =>
+    spawnSync(process.execPath, [join(REPOSITORY, 'packages/cli/dist/bundle/main.js'), ...words, '--server', server], {
+      encoding: 'utf8',
+      cwd: directory,
+    })
+  expect(run('create', '/node', 'x', text)).toMatchObject({ status: 0 })
+  expect(run('backup', 'old.snap')).toMatchObject({ status: 0 })
+  const { findings } = JSON.parse(run('doctor', '--json').stdout) as { findings: { check: string; problem: string }[] }
+  const problems = findings.flatMap(({ check, problem }) => (check === 'backups after the upgrade' ? problem : [])).join()
+  expect(['backup', 'restore'].filter((command) => problems.includes(command))).toEqual(refused)
+
+  await Promise.all(ensemble.ids.map((id) => ensemble.stop(id)))
+  checkout = REPOSITORY
+  await Promise.all(ensemble.ids.map((id) => ensemble.launch(id)))
+  await ensemble.whenServing()
+  const results = { backup: run('backup', 'new.snap'), restore: run('restore', 'old.snap', '--yes') }
+  for (const [command, result] of Object.entries(results))
+    expect(result).toMatchObject(
+      refused.includes(command) ? { status: 1, stderr: expect.stringContaining('setAcl / ') } : { status: 0 },
+    )
 })

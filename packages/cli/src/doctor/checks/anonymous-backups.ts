@@ -1,19 +1,28 @@
-// Finds the backup jobs that an upgrade from 0.9.0 breaks: it hands all nodes to anybody if the root is open, and this release does not.
-// Its admin port does not report closed nodes, so the check looks for one at the client port, without credentials.
+// Finds the backup jobs that an upgrade from 0.9.0 breaks. That release hands all nodes to anybody if the root is open, and its commands
+// fall back to HTTP. Its admin port does not report closed nodes, so the check reads the ACLs at the client port, without credentials.
 
 import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import { shellQuote, shownText } from '@tskeeper/protocol/basics'
-import { type Acl, childPath, formatAcl, Perm } from '@tskeeper/protocol/server'
+import { type Acl, childPath, formatAcl, Perm, ReservedPath } from '@tskeeper/protocol/server'
+import { permsNeededOnNode, type WholeTreeCommand } from '@tskeeper/server/internal/security/auth/whole-tree-access'
 import { CommandError } from '../../command/command-error.ts'
 import type { Connector } from '../../connect/connector.ts'
 import { connectTo, preflightTls } from '../../connect/session.ts'
-import { type EnsembleInfo, isServing, membersWithDiagnosis, softwareVersionOf } from '../../survey/ensemble-info.ts'
+import { TlsError } from '../../connect/tls-connection.ts'
+import {
+  type EnsembleInfo,
+  isServing,
+  type MemberInfo,
+  membersWithDiagnosis,
+  softwareVersionOf,
+} from '../../survey/ensemble-info.ts'
 import { type DoctorCheck, type Finding, skippedCheckFinding } from '../finding.ts'
 
 /** Bounds the load. Programs close their nodes near the root, where the search begins. */
 const NODES_MAX = 5000
 const BATCH_SIZE = 50
 const DEADLINE_MS = 5000
+const LOGIN_REMEDY = "Give each job the super user's TSKEEPER_AUTH"
 
 /** Returns no check unless a member runs 0.9. */
 export async function fetchAnonymousBackupChecks(info: EnsembleInfo, connector: Connector): Promise<readonly DoctorCheck[]> {
@@ -21,69 +30,110 @@ export async function fetchAnonymousBackupChecks(info: EnsembleInfo, connector: 
     (each) => isServing(each) && softwareVersionOf(each)?.startsWith('tskeeper 0.9.'),
   )
   if (member === undefined) return []
-  const findings = await examine(member.address, connector).catch((error: unknown) => {
+  const ofTree = await examineTree(member, connector).catch((error: unknown) => {
     if (!isZooKeeperError(error) && !(error instanceof CommandError)) throw error
-    // A server that admits no anonymous client has never given an anonymous backup.
-    return null
+    // A closed root admits only the callers that it names, in both releases.
+    if (isZooKeeperError(error, 'NO_AUTH')) return []
+    const problem =
+      'The tree could not be searched without credentials. With an open root and closed nodes, backups may be refused after the upgrade.'
+    return [skippedCheckFinding(problem, `${LOGIN_REMEDY}.`)]
   })
-  return findings === null ? [] : [{ name: 'backups after the upgrade', needsDiagnosis: true, run: () => findings }]
+  const findings = [...ofTree, ...(await examineHttps(member, connector))]
+  const name = 'backups after the upgrade'
+  const title = (await connector.wantsTls()) ? name : `${name} (of jobs without TLS settings)`
+  return [{ name, title, needsDiagnosis: true, run: () => findings }]
 }
 
-async function examine(address: string, connector: Connector): Promise<Finding[]> {
+/** Connects as `backup` would with the same TLS settings, and sends no request. */
+async function examineHttps({ endpoint: { admin } }: MemberInfo, connector: Connector): Promise<Finding[]> {
+  if (admin === null) return []
+  try {
+    const connection = await connector.secure(new URL(`${admin.href}/snapshot`), AbortSignal.timeout(DEADLINE_MS))
+    connection?.socket.destroy()
+    return []
+  } catch (error) {
+    if (!(error instanceof TlsError)) throw error
+    return [
+      {
+        severity: 'warning',
+        problem: 'After the upgrade, a backup job with these TLS settings will fail.',
+        meaning: 'With TLS settings, commands send credentials and data to a remote admin port only over HTTPS.',
+        remedy: `No HTTPS with ${admin.host}: ${error.message}`,
+      },
+    ]
+  }
+}
+
+async function examineTree({ address, diagnosis }: MemberInfo, connector: Connector): Promise<Finding[]> {
+  if (diagnosis?.security?.skipACL?.length) return []
   const { options } = await connector.session(connector.target['require-tls'] === true || connector.speaksTls(address))
   const { auth = [], sasl, ...anonymous } = options
   const target = await preflightTls({ servers: address, options: anonymous })
   await using client = await connectTo(connector, target, {}, { deadlineMs: DEADLINE_MS })
   const { acl } = await client.getAcl('/', { deadlineMs: DEADLINE_MS })
-  if (permsOf(acl.filter(({ scheme }) => scheme === 'world')) !== Perm.all) return []
-  const remedy = `Give each backup job the super user's TSKEEPER_AUTH, or admit its address: tskeeper shell --server ${shellQuote(address)} setAcl / ${shellQuote(shownText(`${acl.map(formatAcl).join()},ip:ADDRESS:cdrwa`))}`
-  const { closedPath, isComplete } = await findClosedNode(client)
-  if (closedPath === null)
-    return isComplete
-      ? []
-      : [
-          skippedCheckFinding(
-            'Only a part of the tree was searched for closed nodes. With one, backups need credentials after the upgrade.',
-            remedy,
-          ),
-        ]
+  if (worldPermsOf(acl) !== Perm.all) return []
+  const remedy = `${LOGIN_REMEDY}. Or admit its address, until an older backup is restored: tskeeper shell --server ${shellQuote(address)} setAcl / ${shellQuote(shownText(`${acl.map(formatAcl).join()},ip:ADDRESS:cdrwa`))}`
+  const { snapshot, restore, isComplete } = await findObstacles(client)
   // Credentials or a named entry suggest that the job has them too, but doctor cannot see the job.
-  const isPrepared = auth.length > 0 || acl.some(({ scheme, perms }) => scheme !== 'world' && permsOf([{ perms }]) === Perm.all)
+  const isPrepared = auth.length > 0 || acl.some(({ scheme, perms }) => scheme !== 'world' && (perms & Perm.all) === Perm.all)
+  const refusal = (what: string): Finding => ({
+    severity: isPrepared ? 'note' : 'warning',
+    problem: `After the upgrade, ${what}, unless an ACL admits its address.`,
+    meaning:
+      'An open root admits a backup only if the caller may read every node with its password hashes, and a restore only if it has all permissions on every node.',
+    remedy,
+  })
+  if (snapshot !== null)
+    return [
+      refusal(
+        `a backup or restore without credentials will be refused, because it may not read ${shownText(snapshot)} or its password hashes`,
+      ),
+    ]
+  const partial = 'Only a part of the tree was searched for closed nodes. With one, backups need credentials after the upgrade.'
   return [
-    {
-      severity: isPrepared ? 'note' : 'warning',
-      problem: `After the upgrade, a backup job without credentials will be refused, because it may not read ${shownText(closedPath)}.`,
-      meaning:
-        'An open root admits a backup only if the caller may read every node, and a restore only if it may change every node.',
-      remedy,
-    },
+    ...(restore === null
+      ? []
+      : [refusal(`a restore without credentials will be refused, because it lacks permissions on ${shownText(restore)}`)]),
+    ...(isComplete ? [] : [skippedCheckFinding(partial, remedy)]),
   ]
 }
 
-function permsOf(acl: readonly Pick<Acl, 'perms'>[]): number {
-  return acl.reduce((all, { perms }) => all | perms, 0) & Perm.all
+/** Ignores `ip` entries, because a job may run on another machine than doctor. An empty ACL admits everybody. */
+function worldPermsOf(acl: readonly Acl[]): number {
+  if (acl.length === 0) return Perm.all
+  return acl.reduce((all, { scheme, perms }) => (scheme === 'world' ? all | perms : all), 0) & Perm.all
 }
 
-/** Searches breadth first. */
-async function findClosedNode(client: ZooKeeper): Promise<{ closedPath: string | null; isComplete: boolean }> {
+/** For each command, the path of a node that makes a server refuse it. */
+type Obstacles = Record<WholeTreeCommand, string | null> & { isComplete: boolean }
+
+/** Searches breadth first, until a node stops backups. */
+async function findObstacles(client: ZooKeeper): Promise<Obstacles> {
   const paths = ['/']
-  let closedPath: string | null = null
-  let isComplete = true
+  const found: Obstacles = { snapshot: null, restore: null, isComplete: true }
+  const options = { deadlineMs: DEADLINE_MS }
   const visit = async (path: string): Promise<void> => {
     try {
-      const names = await client.children(path, { deadlineMs: DEADLINE_MS })
-      if (paths.length + names.length > NODES_MAX) isComplete = false
+      const [{ acl }, names] = await Promise.all([
+        client.getAcl(path, options),
+        client.children(path, { ...options, withPin: true }),
+      ])
+      const isRefused = (command: WholeTreeCommand): boolean =>
+        permsNeededOnNode(command, acl).some((perm) => (worldPermsOf(acl) & perm) === 0)
+      if (isRefused('snapshot')) found.snapshot ??= path
+      if (isRefused('restore') && !`${path}/`.startsWith(`${ReservedPath.zookeeper}/`)) found.restore ??= path
+      if (paths.length + names.length > NODES_MAX) found.isComplete = false
       paths.push(...names.slice(0, NODES_MAX - paths.length).map((name) => childPath(path, name)))
     } catch (error) {
-      if (isZooKeeperError(error, 'NO_AUTH')) closedPath ??= path
+      if (isZooKeeperError(error, 'NO_AUTH')) found.snapshot ??= path
       else if (!isZooKeeperError(error)) throw error
-      else if (error.code !== 'NO_NODE') isComplete = false
+      else if (error.code !== 'NO_NODE') found.isComplete = false
     }
   }
-  for (let at = 0; at < paths.length && closedPath === null && client.state === 'connected'; ) {
+  for (let at = 0; at < paths.length && found.snapshot === null && client.state === 'connected'; ) {
     const batch = paths.slice(at, at + BATCH_SIZE)
     at += batch.length
     await Promise.all(batch.map(visit))
   }
-  return { closedPath, isComplete: isComplete && client.state === 'connected' }
+  return { ...found, isComplete: found.isComplete && client.state === 'connected' }
 }

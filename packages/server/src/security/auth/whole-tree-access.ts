@@ -16,8 +16,17 @@ const SLICE_ENTRIES = 4096
 /** Bounds the walk of `/zookeeper`, which runs in one turn of the event loop. Closed nodes beyond it count as clients' nodes. */
 const SYSTEM_NODES_MAX = 10_000
 
+export type WholeTreeCommand = 'snapshot' | 'restore'
+
+/** The permissions that the command needs on a node with this ACL. `doctor` uses them to predict a refusal. */
+export function permsNeededOnNode(command: WholeTreeCommand, list: AclList): readonly number[] {
+  if (command === 'restore') return EVERY_PERM
+  // A snapshot also has the password hashes, which `getACL` shows only with the permission admin.
+  return list.some(({ scheme }) => scheme === 'digest') ? [Perm.read, Perm.admin] : [Perm.read]
+}
+
 export class WholeTreeAccess {
-  private readonly command: 'snapshot' | 'restore'
+  private readonly command: WholeTreeCommand
   private readonly access: CallerPermissions
   private readonly scheduler: Scheduler
   /** The database that `checkedId` and `deniedIds` refer to. */
@@ -26,7 +35,7 @@ export class WholeTreeAccess {
   private readonly deniedIds = new Set<number>()
   private wasDeniedMeanwhile = false
 
-  constructor(command: 'snapshot' | 'restore', access: CallerPermissions, scheduler: Scheduler) {
+  constructor(command: WholeTreeCommand, access: CallerPermissions, scheduler: Scheduler) {
     this.command = command
     this.access = access
     this.scheduler = scheduler
@@ -80,9 +89,7 @@ export class WholeTreeAccess {
   }
 
   private isGranted(list: AclList): boolean {
-    // A snapshot also has the password hashes, which `getACL` shows only with the permission admin.
-    const toRead = list.some(({ scheme }) => scheme === 'digest') ? [Perm.read, Perm.admin] : [Perm.read]
-    return (this.command === 'snapshot' ? toRead : EVERY_PERM).every((perm) => this.access.isGranted(list, perm))
+    return permsNeededOnNode(this.command, list).every((perm) => this.access.isGranted(list, perm))
   }
 
   private hasDeniedNode(database: Database): boolean {
@@ -117,6 +124,6 @@ export class WholeTreeAccess {
       this.command === 'snapshot'
         ? 'A backup contains all nodes, and the caller may not read some of them, or their password hashes'
         : 'A restore replaces all nodes, and the caller lacks permissions on some of them'
-    return `${cause}. Log in as the super user (TSKEEPER_AUTH='digest super:PASSWORD'), or admit this address, without a restart: tskeeper shell --server HOST:PORT setAcl / ${shellQuote(acl)}`
+    return `${cause}. Log in as the super user (TSKEEPER_AUTH='digest super:PASSWORD'), or admit this address until an older backup is restored: tskeeper shell --server HOST:PORT setAcl / ${shellQuote(acl)}`
   }
 }
