@@ -285,6 +285,41 @@ test('a file that is no backup is refused, and a corrupt backup is kept', async 
   expect(readFileSync((await nightly(server)) ?? '', 'utf8')).toBe(CONTENT)
 })
 
+test.each([['backup'], ['export', '/']])('%s keeps a file that it may not read, or names the remedy', async (...words) => {
+  await using server = await ServerFixture.start(UNLIMITED)
+  const path = join(fs.realpathSync(directory), 'nightly')
+  writeFileSync(path, 'unknown content')
+  // Modes do not bind root, who may run the tests.
+  const { openSync, renameSync } = fs
+  const failure = (code: string) => Object.assign(new Error(code), { code, syscall: 'open' })
+  let isSticky = true
+  vi.spyOn(fs, 'openSync').mockImplementation((file, ...rest) => {
+    if (file === path) throw failure('EACCES')
+    return openSync(file, ...rest)
+  })
+  vi.spyOn(fs, 'renameSync').mockImplementation((from, to) => {
+    if (isSticky && from === path) throw failure('EPERM')
+    renameSync(from, to)
+  })
+  const unmock = () => {
+    vi.restoreAllMocks()
+    syncBuiltinESMExports()
+  }
+  onTestFinished(unmock)
+  syncBuiltinESMExports()
+  const run = async () => {
+    const environment = new FakeEnvironment({ TSKEEPER_SERVER: `127.0.0.1:${server.port}` }, directory)
+    return { code: await runCommand([...words, path], environment), error: environment.stderr }
+  }
+  expect(await run()).toEqual({ code: 1, error: expect.stringMatching(/nightly is not replaced.*Its owner is .*chown/) })
+  expect(readdirSync(directory).toSorted()).toEqual([OLD, 'nightly'])
+  isSticky = false
+  expect(await run()).toEqual({ code: 0, error: expect.stringContaining(`kept as ${path}.before-`) })
+  unmock()
+  const isOld = nightlyFiles().map((name) => readFileSync(join(directory, name), 'utf8') === 'unknown content')
+  expect(isOld).toEqual([false, true])
+})
+
 test('after an older backup was restored into a new ensemble, the newest one leaves the rotation', async () => {
   await using old = await EnsembleFixture.start(3, { properties: UNLIMITED, tellsClientPorts: true })
   await fetch(`${old.adminUrl(await old.whenServing())}/commands/move_leader`, {

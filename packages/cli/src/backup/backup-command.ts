@@ -14,6 +14,7 @@ import {
 import { CommandError } from '../command/command-error.ts'
 import { helpText, readCommandLine } from '../command/command-line.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
+import { isUnreadable } from '../command/unreadable-file.ts'
 import { readAdminResponse, streamAdminCommand, withTransferProgress } from '../connect/admin-client.ts'
 import { Connector } from '../connect/connector.ts'
 import { connectTargetOf, ENSEMBLE_CONNECT_OPTIONS, PERMISSION_ADVICE } from '../connect/options.ts'
@@ -168,7 +169,8 @@ async function keepOverwritten(
 ): Promise<string | undefined> {
   const last = await openBackup(path, null, dirname(path)).catch(() => null)
   let reason: string | null
-  if (last === null) reason = 'the old file cannot be read'
+  if (isUnreadable(path)) reason = 'you may not read the old file'
+  else if (last === null) reason = 'the old file cannot be read'
   else if (await hasAppendedBackup(path, environment)) reason = 'the old file holds several backups'
   else if (last.nodeCount <= EMPTY_NODE_COUNT) reason = null
   else reason = isSuspect ? "the members' data differs" : discontinuityOf(backup, last)

@@ -21,6 +21,7 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CommandError } from '../command/command-error.ts'
 import { syncDirectoryEntry } from '../command/sync-directory-entry.ts'
+import { isUnreadable, moveUnreadable } from '../command/unreadable-file.ts'
 import { isSnapshotFile } from './backup-input.ts'
 import { registerSignalCleanup } from './work-directory.ts'
 
@@ -50,7 +51,7 @@ export async function backupPath(typed: string, isRotated: boolean, workingDirec
     )
   if (stat?.isFile()) {
     if (isRotated) throw new CommandError(`--keep needs a directory, but ${path} is a file`)
-    if (stat.size > 0 && !(await isSnapshotFile(path)))
+    if (stat.size > 0 && !isUnreadable(path) && !(await isSnapshotFile(path)))
       throw new CommandError(`${path} exists and is no backup, so it is not replaced. Name another file, or delete it first`)
     return realpathSync(path)
   }
@@ -115,12 +116,10 @@ export class TemporaryBackupFile implements Disposable {
       )
     const kept = prefix + timeStamp()
     this.onDisk(() => {
-      try {
-        linkSync(target, kept)
-      } catch {
-        // Some file systems have no hard links.
-        renameSync(target, kept)
-      }
+      if (isUnreadable(target)) {
+        const refusal = moveUnreadable(target, kept)
+        if (refusal !== null) throw new LocalDiskError(refusal)
+      } else linkOrRename(target, kept)
       new NodeDisk().syncDirectory(dirname(target))
     })
     return kept
@@ -145,10 +144,19 @@ export class TemporaryBackupFile implements Disposable {
     try {
       return action()
     } catch (error) {
-      if (!(error instanceof Error && 'code' in error)) throw error
+      if (error instanceof LocalDiskError || !(error instanceof Error && 'code' in error)) throw error
       const reason = error.code === 'ENOSPC' || error.code === 'EDQUOT' ? 'the disk is full' : error.message
       throw new LocalDiskError(`Cannot write ${this.target}: ${reason}. Earlier backups are unchanged`)
     }
+  }
+}
+
+function linkOrRename(file: string, name: string): void {
+  try {
+    linkSync(file, name)
+  } catch {
+    // Some file systems have no hard links.
+    renameSync(file, name)
   }
 }
 

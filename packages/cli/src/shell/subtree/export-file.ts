@@ -8,6 +8,7 @@ import { isOpenAcl } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
 import { TextError, textLines } from '@tskeeper/storage/disk/text-file'
 import { ShellError } from '../../command/shell-error.ts'
+import { isUnreadable, moveUnreadable, unreadableFileText } from '../../command/unreadable-file.ts'
 import { type NodeRecord, recordFromJson, recordToJson } from '../../subtree/node-record.ts'
 import type { CommandContext } from '../command.ts'
 import { openInput, toShellFileError } from '../input.ts'
@@ -35,13 +36,16 @@ export async function writeExport(
   try {
     const existing = await stat(file).catch(() => null)
     const location = existing?.isFile() ? await realpath(file) : file
-    const comparison = new ExportComparison(existing?.isFile() ? await nodesOfExport(location) : new Map())
+    const hasContent = existing?.isFile() === true && existing.size > 0
+    const isHidden = hasContent && isUnreadable(location)
+    const comparison = new ExportComparison(hasContent && !isHidden ? await nodesOfExport(location) : new Map())
     const lines = streamedLines(comparison.observe(records))
     if (existing?.isFile() === false) {
       await using stream = await open(file, 'w')
       for await (const line of lines) await stream.appendFile(`${line}\n`)
     } else if (existing === null || (await isWritable(dirname(location))))
-      await replace(location, existing, lines, comparison, warn)
+      await replace(location, isHidden ? 'unreadable' : existing, lines, comparison, warn)
+    else if (isHidden) throw new ShellError(unreadableFileText(location), { code: 'NO_FILE' })
     else await overwrite(location, existing, lines, comparison)
     return comparison.nodes
   } catch (error) {
@@ -112,22 +116,24 @@ function isPublic({ mode }: Stats): boolean {
 
 async function replace(
   file: string,
-  existing: Stats | null,
+  previous: Stats | 'unreadable' | null,
   lines: AsyncIterable<string>,
   comparison: ExportComparison,
   warn: (line: string) => void,
 ): Promise<void> {
   const { createFile } = await import('@tskeeper/storage/disk/node-file-access')
   const { syncDirectoryEntry } = await import('../../command/sync-directory-entry.ts')
+  const existing = previous === 'unreadable' ? null : previous
   const unfinished = `${file}.unfinished`
   const text = async function* (): AsyncGenerator<string> {
     for await (const line of lines) yield `${line}\n`
   }
   try {
-    const fd = createFile(unfinished, { like: file, isSecret: existing === null || isPublic(existing) })
+    const fd = createFile(unfinished, existing === null ? { isSecret: true } : { like: file, isSecret: isPublic(existing) })
     await pipeline(text(), createWriteStream(unfinished, { fd, flush: true }))
     if (existing !== null && isPublic(existing) && !comparison.hasSecrets) await chmod(unfinished, existing.mode & 0o777)
     if (comparison.loss !== null) warn(`The previous export is kept as ${await keep(file)}, because ${comparison.loss}`)
+    if (previous === 'unreadable') warn(`The previous file is kept as ${keepUnreadable(file)}, because you may not read it`)
     await rename(unfinished, file)
     syncDirectoryEntry(file)
   } catch (error) {
@@ -162,7 +168,7 @@ const KEPT_MAX = 3
  */
 async function keep(file: string): Promise<string> {
   const prefix = `${basename(file)}.before-loss-`
-  const kept = join(dirname(file), prefix + new Date().toISOString().replaceAll(/[-:]/g, ''))
+  const kept = join(dirname(file), prefix + timeStamp())
   const earlier = (await readdir(dirname(file)))
     .filter((name) => name.startsWith(prefix) && /^\d{8}T\d{6}\.\d{3}Z$/.test(name.slice(prefix.length)))
     .toSorted()
@@ -172,6 +178,18 @@ async function keep(file: string): Promise<string> {
   const bySize = earlier.slice(0, 1 - KEPT_MAX).toSorted((one, other) => statSync(other).size - statSync(one).size)
   for (const path of bySize.slice(1)) await rm(path, { force: true })
   return kept
+}
+
+/** The name differs from those of `keep`, which deletes old ones: this file may be no export. */
+function keepUnreadable(file: string): string {
+  const kept = `${file}.before-${timeStamp()}`
+  const refusal = moveUnreadable(file, kept)
+  if (refusal !== null) throw new ShellError(refusal, { code: 'NO_FILE' })
+  return kept
+}
+
+function timeStamp(): string {
+  return new Date().toISOString().replaceAll(/[-:]/g, '')
 }
 
 async function isWritable(folder: string): Promise<boolean> {
