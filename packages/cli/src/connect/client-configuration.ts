@@ -10,7 +10,7 @@ import { decodeProperties, parseLaunchArguments, parseProperties } from '@tskeep
 import { NON_ASCII, readText } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../command/environment.ts'
 import { ShellError } from '../command/shell-error.ts'
-import { JVM_FLAG_VARIABLES } from './options.ts'
+import { JAVA_VARIABLES, JVM_FLAG_VARIABLES } from './options.ts'
 import { isDisplayableFileName, type PemSource, type PemSources, pemTextOf } from './pem-source.ts'
 
 const SECURE = 'zookeeper.client.secure'
@@ -66,7 +66,7 @@ export class ClientConfiguration {
     this.ownKeys = [...parseLaunchArguments([], flags).properties.keys()]
     this.unclear = findUnclearFlag(variables)
     if (file !== undefined)
-      this.readFile(file, '', (bytes) => {
+      this.readFile(file, null, (bytes) => {
         const lines = parseProperties(bytes, file)
         for (const [key, value] of lines) {
           rejectTlsFlag(`${key}=${value}`)
@@ -162,7 +162,7 @@ export class ClientConfiguration {
     const path = this.text(LOGIN_FILE)
     if (path === '' || this.text('zookeeper.sasl.client') === 'false') return null
     const logins = await import('@tskeeper/server/internal/security/sasl/logins')
-    const text = this.readFile(path, `${LOGIN_FILE}: `, logins.readLoginText)
+    const text = this.readFile(path, LOGIN_FILE, logins.readLoginText)
     const section = properties.get('zookeeper.sasl.clientconfig')
     try {
       const file = logins.parseLoginFile(text, path, logins.loginFileProperties(properties, environment.workingDirectory))
@@ -177,7 +177,9 @@ export class ClientConfiguration {
       const { username, password } = logins.loginOf(file, section ?? USUAL_SECTION)
       return digestMd5(username, password)
     } catch (error) {
-      throw error instanceof logins.LoginFileError ? configurationError(error.message, error) : error
+      throw error instanceof logins.LoginFileError
+        ? configurationError(error.message + this.flagAdvice(LOGIN_FILE, 'Correct the file'), error)
+        : error
     }
   }
 
@@ -253,7 +255,7 @@ export class ClientConfiguration {
   /** The password itself, or the content of the file that `<key>Path` names. */
   private password(key: string): string {
     const file = this.text(`${key}Path`)
-    return file === '' ? this.text(key) : this.readFile(file, `${key}Path: `, readText).trimEnd()
+    return file === '' ? this.text(key) : this.readFile(file, `${key}Path`, readText).trimEnd()
   }
 
   /** Returns the store in PEM, or null if none is configured. The format is detected from the contents. */
@@ -261,7 +263,7 @@ export class ClientConfiguration {
     const key = `${prefix}.location`
     const file = this.text(key)
     if (file === '') return null
-    const content = this.readFile(file, `${key}: `, (bytes) => (isBinaryStore(bytes) ? bytes : readText(bytes, file, NON_ASCII)))
+    const content = this.readFile(file, key, (bytes) => (isBinaryStore(bytes) ? bytes : readText(bytes, file, NON_ASCII)))
     if (typeof content === 'string') {
       if (content.includes('-----BEGIN ')) return content
       throw configurationError(`${key}: ${file} is not a PEM, PKCS12 or JKS file`)
@@ -285,8 +287,7 @@ export class ClientConfiguration {
       throw configurationError(
         `${source} ${isOption ? 'names no file' : 'names no file, and has no PEM text (-----BEGIN ...)'}. Its value is not shown, because it may be a secret`,
       )
-    const text =
-      given ?? this.readFile(value, `${source}: `, (bytes) => (isBinaryStore(bytes) ? '' : readText(bytes, value, NON_ASCII)))
+    const text = given ?? this.readFile(value, source, (bytes) => (isBinaryStore(bytes) ? '' : readText(bytes, value, NON_ASCII)))
     if (text.includes(mark)) return text
     throw configurationError(`${source}: ${given === null ? `${value} has no` : 'the text has no complete'} ${content}`)
   }
@@ -295,12 +296,28 @@ export class ClientConfiguration {
     return pemTextOf(value) === null ? value : `the text of ${source}`
   }
 
-  private readFile<T>(file: string, prefix: string, parse: (bytes: Uint8Array, name: string) => T): T {
+  /** `source` is the key or option that names the file. */
+  private readFile<T>(file: string, source: string | null, parse: (bytes: Uint8Array, name: string) => T): T {
     try {
       return parse(readFileSync(resolve(this.environment.workingDirectory, file)), file)
     } catch (error) {
-      throw configurationError(`${prefix}${file} cannot be read: ${messageOf(error)}`, error)
+      const problem = `${file} cannot be read: ${messageOf(error)}`
+      throw configurationError(
+        source === null ? problem : `${source}: ${problem}${this.flagAdvice(source, 'Name a file that you can read')}`,
+        error,
+      )
     }
+  }
+
+  /** Names the variable that sets the key, which the user may never have seen. Empty if the value has another source. */
+  private flagAdvice(key: string, remedy: string): string {
+    const name = [...JVM_FLAG_VARIABLES, ...JAVA_VARIABLES].find((each) => {
+      const { properties } = parseLaunchArguments([], { JVMFLAGS: this.environment.variables[each] })
+      return properties.get(key) === this.text(key)
+    })
+    if (name === undefined) return ''
+    const move = name === 'CLIENT_JVMFLAGS' ? '' : ". If it is the server's, move it to SERVER_JVMFLAGS"
+    return `\n${name} sets -D${key}. ${remedy}, or remove that flag${move}`
   }
 
   private text(key: string): string {

@@ -11,6 +11,8 @@ const CHROOT = /(?<![:/])\/[^,;]*/g
 
 /** The environment variables that Apache's shell passes to the JVM. They override JAVA_TOOL_OPTIONS and the like. */
 export const JVM_FLAG_VARIABLES: readonly string[] = ['CLIENT_JVMFLAGS', 'JVMFLAGS']
+/** Environment variables that every JVM reads, so their flags may be meant for another program on the machine. */
+export const JAVA_VARIABLES: readonly string[] = ['JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', '_JAVA_OPTIONS']
 
 /** The options of every command that reaches a server. */
 export const AUTH_AND_TLS_OPTIONS = {

@@ -7,13 +7,11 @@ import { messageOf } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import type { ClientConfiguration } from './client-configuration.ts'
-import { type ConnectOptionValues, explicitConnectString, JVM_FLAG_VARIABLES } from './options.ts'
+import { type ConnectOptionValues, explicitConnectString, JAVA_VARIABLES, JVM_FLAG_VARIABLES } from './options.ts'
 import type { PemSources } from './pem-source.ts'
 
 const SESSION_TIMEOUT_MS = 30_000
 const DEFAULT_PACKET_BYTES = 0xfffff
-/** Environment variables that every JVM reads, so their flags may be meant for another program on the machine. */
-const JAVA_VARIABLES = ['JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', '_JAVA_OPTIONS']
 const SECURE_FLAG = /-Dzookeeper\.client\.secure=/
 
 export interface SessionSettings {

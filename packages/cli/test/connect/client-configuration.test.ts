@@ -137,6 +137,18 @@ test('single quotes in the login file cause a warning', async () => {
   expect(environment.stderr).toMatch(/^quotes\.conf:2: only "double quotes"/)
 })
 
+test.each([
+  ['JVMFLAGS', 'java.security.auth.login.config', 'missing', true],
+  ['JVMFLAGS', 'java.security.auth.login.config', 'store.jks', true],
+  ['CLIENT_JVMFLAGS', 'java.security.auth.login.config', 'missing', false],
+  ['JAVA_TOOL_OPTIONS', 'zookeeper.ssl.keyStore.location', 'missing', true],
+])('the error names %s as the source of %s=%s', async (variable, key, file, mayBeServers) => {
+  const secure = key.includes('ssl') ? ' -Dzookeeper.client.secure=true' : ''
+  const message = await read(null, { [variable]: `-D${key}=${file}${secure}` }).then(String, (error: Error) => error.message)
+  expect(message).toMatch(new RegExp(`${file}.*\\n${variable} sets -D${key}\\. .*remove that flag`))
+  expect(message.includes('SERVER_JVMFLAGS')).toBe(mayBeServers)
+})
+
 test('a missing file is named in the error', async () => {
   await expect(read('missing')).rejects.toMatchObject({
     message: expect.stringMatching(/^missing cannot be read: ENOENT/),
@@ -258,7 +270,7 @@ test("the client's SASL login is read from a JAAS file", async () => {
   expect(await userOf('zookeeper.sasl.clientconfig=Other')).toBe('eve')
   expect(await userOf('zookeeper.sasl.client=false')).toBeNull()
   await expect(userOf('zookeeper.sasl.clientconfig=Missing')).rejects.toMatchObject({
-    message: 'jaas.conf: there is no section Missing; the file has Client, Other',
+    message: expect.stringMatching(/^jaas\.conf: there is no section Missing; the file has Client, Other\n\w+ sets -D/),
     exitCode: 2,
   })
   writeFileSync(join(folder, 'jaas.conf'), 'Server {};')
