@@ -79,6 +79,12 @@ test("backups go into a directory that systemd makes writable, outside the serve
   expect(directory).not.toMatch(/^tskeeper(\/|$)/)
 })
 
+test('the backup unit takes further options, split into words', () => {
+  const text = readFileSync(join(REPOSITORY, 'conf', 'systemd', 'tskeeper-backup.service'), 'utf8')
+  expect(text).toMatch(/^Environment=.* BACKUP_OPTIONS=$/m)
+  expect(text).toMatch(/^ExecStart=.* \$BACKUP_OPTIONS$/m)
+})
+
 test('a server notifies systemd that it is ready when its ports are open, even without a quorum', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'tskeeper-notify-'))
   const socketPath = join(folder, 'notify')

@@ -12,6 +12,7 @@ import { nodeRuntime, startServer } from '@tskeeper/server'
 import { loadConfig } from '@tskeeper/server/internal/config/index'
 import { generateDigest } from '@tskeeper/server/internal/tools'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { Connector } from '../../../packages/cli/src/connect/connector.ts'
 import { runCommand } from '../../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../support/fake-environment.ts'
 import { createServerDirectory, freePort, freePortPair, removeServerDirectory } from '../../support/server-process.ts'
@@ -188,6 +189,49 @@ remoteTest(
     })
   },
 )
+
+remoteTest('the command that allows plain text lists the verified members, and works while one is down', async () => {
+  await using ensemble = await EnsembleFixture.start(3, { properties: ADMIN, tellsClientPorts: true })
+  await ensemble.whenServing()
+  const urlOf = (id: number): URL => new URL(`http://0.0.0.0:${new URL(ensemble.adminUrl(id)).port}/commands/snapshot`)
+  const variables = { TSKEEPER_CA: file('authority.pem') }
+  const refusal = async (more: Record<string, string>): Promise<string> => {
+    const connector = await Connector.open({}, new FakeEnvironment({ ...variables, ...more }), ['backup', 'file'])
+    for (const id of ensemble.ids) connector.trust(urlOf(id), true)
+    connector.trust(new URL('http://0.0.0.0:1'), false)
+    return connector.secure(urlOf(1), new AbortController().signal).then(String, (error: Error) => error.message)
+  }
+  const admins = ensemble.ids.map((id) => urlOf(id).origin).join()
+  expect(await refusal({})).toContain('admin.portUnification=true and ssl.quorum.keyStore.location')
+  expect((await refusal({})).split('plain text: ')[1]).toBe(`tskeeper backup file --admin ${admins}`)
+  expect(await refusal({ BACKUP_OPTIONS: '' })).toContain(`BACKUP_OPTIONS="--admin ${admins}"`)
+  await ensemble.stopServer(1)
+  await ensemble.whenServing()
+  expect(await run(null, variables, 'backup', 'file', '--admin', admins)).toMatchObject({ code: 0 })
+})
+
+test('a refused read names the files of the local server, unless the user named a server', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  const owner = `digest:${generateDigest('app:secret', 'SHA1')}:cdrwa`
+  await run(server.port, {}, 'create', '/closed', 'x', owner)
+  await run(server.port, {}, 'create', '/hashed', 'x', `${owner},world:anyone:r`)
+  const ZOOCFGDIR = temporary()
+  writeConfig(ZOOCFGDIR, { clientPort: server.port, clientPortAddress: '127.0.0.1', 'admin.enableServer': false })
+  for (const words of [
+    ['get', '/closed'],
+    ['export', '/closed'],
+    ['export', '/hashed'],
+  ]) {
+    expect(await run(null, { ZOOCFGDIR }, ...words)).toMatchObject({
+      code: 1,
+      error: expect.stringMatching(/add --data \S*command-logins/),
+    })
+    expect(await run(server.port, { ZOOCFGDIR }, ...words)).toMatchObject({
+      code: 1,
+      error: expect.not.stringContaining('--data'),
+    })
+  }
+})
 
 test('an admin port on loopback may lack HTTPS, except with --require-tls', async () => {
   await using server = await ServerFixture.start(ADMIN)

@@ -23,6 +23,8 @@ const NO_LOGIN = 'ip'
 /** The admin commands that carry no data of nodes. */
 const WITHOUT_DATA = /\/(top|open_nodes|hash|move_leader)$/
 const BUSY_TLS_TIMEOUT_MS = 20_000
+const HTTPS_ADVICE =
+  'On the servers, set admin.portUnification=true and ssl.quorum.keyStore.location, with a certificate that you trust'
 
 export interface FourLetterReply {
   /** Empty if there is no answer. */
@@ -98,17 +100,24 @@ export class Connector extends ConnectSettings implements AdminConnector {
         if (!needsTls) return null
         throw new TlsError(
           error.kind,
-          `${error.message}, but your settings ask for it. Set admin.portUnification on the servers, or allow plain text: ${this.commandOverHttp(url)}`,
+          `${error.message}, but your settings ask for it. ${HTTPS_ADVICE}, or allow plain text: ${this.commandOverHttp(url)}`,
         )
       },
     )
   }
 
-  /** The user's command with `--admin http://...` in place of its servers, and without its login. */
+  /**
+   * The user's command with `--admin http://...` in place of its servers, and without its login. It lists every admin port that may get
+   * the login, so that a job still works while one member is down.
+   */
   private commandOverHttp({ host, pathname }: URL): string {
     const path = pathname.replace(/\/[^/]*$/, '')
-    const option = `--admin http://${host}${path === ADMIN_COMMANDS_PATH ? '' : path}`
-    if (this.words.length === 0) return `name the server with ${option}`
+    const hosts = [...new Set([...this.named, ...this.trusted, host])]
+    const option = `--admin ${hosts.map((each) => `http://${each}${path === ADMIN_COMMANDS_PATH ? '' : path}`).join()}`
+    // The packaged backup unit defines this variable, and its command line is not the user's to edit.
+    if (this.environment.variables['BACKUP_OPTIONS'] !== undefined)
+      return `add BACKUP_OPTIONS="${option}" to /etc/default/tskeeper-backup`
+    if (this.words.length === 0) return `name the servers with ${option}`
     const { server = [], admin = [], auth = [] } = this.target
     const kept = this.words
       .filter((word) => !/^--?(server|admin)(=|$)/.test(word) && !server.includes(word) && !admin.includes(word))

@@ -13,12 +13,13 @@ import {
 } from '@tskeeper/client'
 import type { PastNode } from '@tskeeper/history/past-tree'
 import { PIN_NAME } from '@tskeeper/protocol'
+import { shellQuote } from '@tskeeper/protocol/basics'
 import { BufferedOutput } from '../command/buffered-output.ts'
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { parseOptions } from '../command/option-parser.ts'
-import { type AuthAndTlsOptionValues, pathOnServer } from '../connect/options.ts'
+import { type AuthAndTlsOptionValues, explicitConnectString, pathOnServer } from '../connect/options.ts'
 import { openSession } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import {
@@ -37,7 +38,13 @@ import type { ReadOnlyTreeClient } from '../subtree/read-only-tree-client.ts'
 import { toShellError } from '../text/error-text.ts'
 import { POINT_IN_TIME_HELP, parsePointInTime } from '../text/time-arguments.ts'
 import { INEXACT_TREE_WARNING } from './gap-warnings.ts'
-import { discoverHistoryServers, HISTORY_LOCATION_OPTIONS, HISTORY_SOURCE_ADVICE, serversToQuery } from './history-location.ts'
+import {
+  discoverHistoryServers,
+  HISTORY_LOCATION_OPTIONS,
+  HISTORY_SOURCE_ADVICE,
+  type HistoryLocation,
+  serversToQuery,
+} from './history-location.ts'
 import type { PastTreeView } from './query-history.ts'
 
 type PastCommand = (args: readonly string[], environment: Environment) => Promise<number>
@@ -100,10 +107,21 @@ async function runPast(command: ReadCommand, args: readonly string[], environmen
     const failure = toShellError(error, null)
     const isRefused =
       isZooKeeperError(error, 'NO_AUTH') && given.values.auth === undefined && !environment.variables['TSKEEPER_AUTH']
-    throw new CommandError(failure.message + (isRefused ? `\n${LOGIN_ADVICE}` : ''))
+    const dataAdvice = failure.code === 'NO_AUTH' ? await localDataAdvice(given.values, environment) : []
+    throw new CommandError([failure.message, ...(isRefused ? [LOGIN_ADVICE] : []), ...dataAdvice].join('\n'))
   } finally {
     output.flush()
   }
+}
+
+/** Empty if the user named a server, because this machine's files may then belong to another ensemble. */
+async function localDataAdvice(location: HistoryLocation, environment: Environment): Promise<string[]> {
+  if ((explicitConnectString(location, environment) ?? location.admin) !== undefined) return []
+  const { configuredLocation, hasReadableLocalDataDirectory } = await import('./local-data.ts')
+  if (!hasReadableLocalDataDirectory(environment)) return []
+  const { dataDir, dataLogDir } = configuredLocation(environment)
+  const logs = dataLogDir === null ? '' : ` --logs ${shellQuote(dataLogDir)}`
+  return [`To read this server's files instead, where no ACL applies, add --data ${shellQuote(dataDir)}${logs}`]
 }
 
 async function liveClient(servers: string, values: AuthAndTlsOptionValues, environment: Environment): Promise<ZooKeeper> {
