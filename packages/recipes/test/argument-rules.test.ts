@@ -137,6 +137,7 @@ const MISTAKES: readonly [string, (zk: ZooKeeper) => unknown][] = [
   ["the consumer's queue", (zk) => queueOf(zk).put('job', { attempts: 3 })],
   ["the consumer's queue", (zk) => queueOf(zk).process(() => undefined, { attemptsMax: 3 })],
   ['write { timeoutMs: ... }', (zk) => queueOf(zk).process(() => undefined, { timeout: 500 })],
+  ['pass { timeoutMs } only to process', (zk) => queueOf(zk).put('job', { timeoutMs: 500 })],
   ['options is 4', (zk) => queueOf(zk).process(() => undefined, 4)],
   ['{ signal, deadlineMs }', (zk) => queueOf(zk).take(500)],
   ['{ signal, deadlineMs }', (zk) => queueOf(zk).poll(500)],
@@ -240,6 +241,7 @@ const WARNED: readonly [string, (zk: ZooKeeper) => unknown][] = [
   ['write { delayMs: ... }', (zk) => queueOf(zk).put('job', { delay: 0 })],
   ['write { delayMs: ... }', (zk) => queueOf(zk).put('job', { delay_ms: '10m', delayMs: 600_000 })],
   ['message is ignored', (zk) => new R.ProgressReporter(zk, '/a', 'me', { done: 1, message: { step: 1 } }).close()],
+  ['"timeoutMs" are ignored', (zk) => queueOf(zk).put('job', { concurrency: 2, timeoutMs: 500 })],
   ['"tenant" is ignored', (zk) => queueOf(zk).put('job', { tenant: 'acme' })],
   ['"priority" is ignored', (zk) => queueOf(zk).put('job', { priority: 0 })],
   ["the consumer's queue", (zk) => queueOf(zk, { attemptsMax: 3 }).poll({ maxAttempts: 3 })],
@@ -374,6 +376,7 @@ test('iterators end with their signal, whether it is passed alone or as an optio
 
 /** The calls that iterate, or run until they are stopped. */
 const ENDLESS: Readonly<Record<string, (zk: ZooKeeper, options: object) => unknown>> = {
+  process: (zk, options) => queueOf(zk).process(idle, options),
   leadUntilStopped: (zk, options) => new R.LeaderSelector(zk, '/a').leadUntilStopped(idle, options),
   'ScheduledJob.run': (zk, options) => new R.ScheduledJob(zk, '/a', { schedule: 1 }).run(idle, options),
   jobs: (zk, options) => queueOf(zk).jobs('waiting', options),

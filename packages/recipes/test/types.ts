@@ -124,6 +124,8 @@ export function accepted(): unknown {
     [new FifoQueue<Uint8Array>(zk, '/a'), new FifoQueue<DataInput>(zk, '/a'), new FifoQueue<unknown>(zk, '/a')],
     (settings: Settings) => new FifoQueue(zk, '/a', settings),
     <T>(settings: GenericSettings<T>) => new FifoQueue<T>(zk, '/a', settings),
+    <T>(given?: QueueOptions<T>): FifoQueue<T> => new FifoQueue(zk, '/a', given),
+    <T>(given?: QueueOptions<T>) => new DelayQueue(zk, '/a', given),
     (given?: QueueOptions) => new FifoQueue(zk, '/a', given),
     <T>(codec: Codec<T>): FifoQueue<T> => new FifoQueue(zk, '/a', { codec }),
     <T>(codec: Codec<T>) => new DelayQueue<T>(zk, '/a', { codec }),

@@ -118,8 +118,8 @@ export const CONSUMER_OPTIONS_RULE: Rule = rules.options<ProcessOptions>(
   },
   {
     instead: {
-      abortSignal: 'signal',
-      ...rules.sameAdviceFor('timeout deadlineMs', 'timeoutMs'),
+      ...checks.signalOnlyAdvice,
+      timeout: 'timeoutMs',
       ...rules.sameAdviceFor(ATTEMPTS_KEYS, ATTEMPTS_ADVICE),
       ...rules.sameAdviceFor(
         'limiter rate rateLimit runningMax',

@@ -30,10 +30,10 @@ export interface QueueOptions<T = NoCodec> extends AccessOptions {
 
 /**
  * The last argument of a queue's constructor. Jobs of a type other than bytes need options with the key `codec`. The `Pick` admits a
- * variable of the type `QueueOptions`, and no literal that has only other keys.
+ * variable of the type `QueueOptions`, also an optional one, and no literal that has only other keys.
  */
 export type QueueArguments<T> =
-  | [options: (QueueOptions<T> & { readonly codec: Codec<T> }) | Pick<QueueOptions<T>, 'codec'>]
+  | [options: (QueueOptions<T> & { readonly codec: Codec<T> }) | Pick<QueueOptions<T>, 'codec'> | undefined]
   | IfBytes<T, [options?: QueueOptions<T> | undefined], never>
 
 /** `Yes` if `T` describes the jobs of a queue without a codec, which are bytes. Otherwise `No`. */

@@ -213,9 +213,18 @@ const PUT_ADVICE: UnknownOptionHints = {
   ),
 }
 
+/** On `put`, `timeoutMs` may mean the call or the job. Beside `concurrency` or `backoff`, it belongs to options shared with `process`. */
+const PUT_TIMEOUT_ADVICE: UnknownOptionHints[string] = ({ signal, deadlineMs, concurrency, backoff }, value, key) => {
+  if (signal || (deadlineMs ?? concurrency ?? backoff) !== undefined || !checks.isTimeLimit(value)) return null
+  throw rules.unknownKeyError(
+    key,
+    'to limit this call, write { deadlineMs: ... }; to limit the job, pass { timeoutMs } only to process',
+  )
+}
+
 function putOptionsRule<T>(table: OptionRuleTable<T>, instead: UnknownOptionHints): Rule {
   return withPlacement(
-    callOptionsRule<object>({ ...table, ...KEY }, { ...instead, ...PUT_ADVICE }),
+    callOptionsRule<object>({ ...table, ...KEY }, { ...instead, ...PUT_ADVICE, timeoutMs: PUT_TIMEOUT_ADVICE }),
     codecOfConstructor(textCodec),
     optionOfCall({ delayMs: rules.withDefault((value: unknown) => !checks.isTimeLimit(value), DELAY_MS) }, ['dueMs']),
     optionOfCall(KEY),
