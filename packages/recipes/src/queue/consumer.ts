@@ -161,6 +161,8 @@ export class Consumer<T> implements ConsumerSlots {
   #fatal: unknown = null
   /** The maximum number of jobs to start at once. It doubles as long as the handlers do not block the event loop. */
   #startsMax = 1
+  /** When the last of the running handlers ended. */
+  #idleSinceMs = 0
 
   constructor(zk: ZooKeeper, source: Source<T>, handler: JobHandler<T>, options: ProcessOptions) {
     this.#zk = zk
@@ -231,10 +233,12 @@ export class Consumer<T> implements ConsumerSlots {
       if (clock.monotonicMs() - turnMs > BLOCKING_MS) turnMs = await pause(this.#zk, 1, null).then(() => clock.monotonicMs())
       void this.#runInSlot({ entry, state: 'running' }, signal)
     }
-    // Measure the blocking time in a timer, to include handlers that block only after an `await`.
+    // Measure the blocking time in a timer, to include handlers that block only after an `await`. Leave out the time after the last handler:
+    // on an overloaded machine every timer is late, and smaller batches would add to the load.
     if ((this.#options.concurrency ?? 1) > 1) {
       timers.after(0, () => {
-        this.#startsMax = clock.monotonicMs() - beganMs > BLOCKING_MS ? 1 : Math.max(this.#startsMax, 2 * entries.length)
+        const endMs = this.#counts.running > 0 ? clock.monotonicMs() : this.#idleSinceMs
+        this.#startsMax = endMs - beganMs > BLOCKING_MS ? 1 : Math.max(this.#startsMax, 2 * entries.length)
       })
     }
   }
@@ -260,14 +264,18 @@ export class Consumer<T> implements ConsumerSlots {
 
   #setState(slot: Slot, state: JobState): void {
     if (!this.#slots.has(slot)) return
-    this.#counts[slot.state] -= 1
+    this.#leaveState(slot)
     this.#counts[state] += 1
     slot.state = state
   }
 
+  #leaveState({ state }: Slot): void {
+    if (--this.#counts[state] === 0 && state === 'running') this.#idleSinceMs = this.#zk.runtime.clock.monotonicMs()
+  }
+
   #free(slot: Slot): void {
     if (!this.#slots.delete(slot)) return
-    this.#counts[slot.state] -= 1
+    this.#leaveState(slot)
     this.isolation?.end(slot.entry, slot.state === 'finishing')
     this.#onFreeSlot()
   }

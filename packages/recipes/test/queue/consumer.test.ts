@@ -347,6 +347,32 @@ test('handlers that block start one by one, with a turn of the event loop in bet
   expect(seen).toEqual([...Array(40).keys()])
 })
 
+test('timers that are late after the handlers have ended do not shrink the batches', async () => {
+  await using world = await World.start({ maxSessionTimeout: 600_000 })
+  const { runtime } = await world.client()
+  let lateMs = 0
+  // Time stands still, except before a timer without a delay. Such a timer fires before the next reply is read.
+  const clock = { nowMs: () => runtime.clock.nowMs(), monotonicMs: () => lateMs }
+  const timers: typeof runtime.timers = Object.create(runtime.timers)
+  timers.after = (delayMs, callback) => {
+    if (delayMs > 0) return runtime.timers.after(delayMs, callback)
+    let isCancelled = false
+    runtime.timers.soon(() => {
+      lateMs += 200
+      if (!isCancelled) callback()
+    })
+    return { cancel: () => void (isCancelled = true) }
+  }
+  const zk = await world.client({ runtime: { ...runtime, clock, timers }, sessionTimeoutMs: 600_000 })
+  const queue = new FifoQueue(zk, PATH)
+  await Promise.all(Array.from({ length: 200 }, () => queue.put('job')))
+  // The claims of a batch have one zxid.
+  const batches = new Set<bigint>()
+  await drain(queue, (_, { fencingToken }) => batches.add(fencingToken), { concurrency: 32 })
+  expect(lateMs).toBeGreaterThan(0)
+  expect(batches.size).toBeLessThan(50)
+})
+
 test('a program may lower the concurrency of a running call', async () => {
   await using world = await World.start()
   const queue = new FifoQueue(await world.client(), PATH)
