@@ -101,10 +101,10 @@ export class QueueBacklog {
     const entry = this.#byName.get(name)
     if (entry === undefined) return
     this.#byName.delete(name)
-    if (this.#renamed.get(entry.firstName) === name) this.#renamed.delete(entry.firstName)
+    if (entry.firstName !== name && this.#renamed.get(entry.firstName) === name) this.#renamed.delete(entry.firstName)
     this.nameLength -= name.length
     if (!this.#retries.delete(entry)) for (const list of this.#listsWhenDue(entry)) list.delete(entry)
-    const key = deduplicationKeyPrefixOf(name)
+    const key = this.#byKey.size === 0 ? null : deduplicationKeyPrefixOf(name)
     if (key !== null) deleteFromIndex(this.#byKey, key, name)
     if (this.#byId !== null) deleteFromIndex(this.#byId, jobIdOf(name), name)
   }

@@ -41,6 +41,8 @@ export class SortedList<T> {
   /** The run in which the item belongs, and its index there. */
   #find(item: T): [runIndex: number, index: number] {
     const runs = this.#runs
+    // Queues nearly always lose their first item.
+    if (item === this.first) return [0, 0]
     const runIndex = firstIndex(runs.length - 1, (at) => this.#compare(runs[at]?.at(-1) as T, item) >= 0)
     const run = runs[runIndex] ?? []
     return [runIndex, firstIndex(run.length, (at) => this.#compare(run[at] as T, item) >= 0)]
