@@ -21,11 +21,13 @@ const USAGE = `usage: npm run bench -- queue [options]
 
 Starts one server that syncs its log, and measures a queue with jobs of 100 bytes, an empty handler and a concurrency of 32.
 A job's processor time is that of the workers and the server together. Then it measures locks, on a new server.
+Each run is also reported on the standard error.
 
   --only PART        queue or locks
   --backlogs N,...   the numbers of waiting jobs (2000,100000)
   --workers N,...    the numbers of worker processes (1,10)
   --repeat N         runs for each figure, of which the median counts (7)
+  --warm-up N        earlier runs, which do not count (3); V8 needs about 10 to optimize the code of one worker
   --bullmq FOLDER    alternates with BullMQ, from a folder with the packages bullmq and ioredis; needs redis-server
   --redis FOLDER     also measures Redis's lock, from a folder with redis-semaphore and ioredis; needs redis-server`
 
@@ -36,7 +38,6 @@ const RUN_JOBS = 10_000
 /** The jobs for each worker that precede the measured ones, and leave out its start. */
 const LEAD_JOBS = 400
 const REPORTED_JOBS = 20
-const WARM_UP_RUNS = 3
 
 interface Place {
   readonly port: number
@@ -94,9 +95,9 @@ function answerOf(worker: ChildProcess): Promise<number> {
 /** The results of each measurement, after some runs in which V8 compiles the code. They alternate, because a host's speed drifts. */
 async function alternate<T>(repeats: number, ...runs: (() => Promise<T>)[]): Promise<T[][]> {
   const results = runs.map((): T[] => [])
-  for (let count = 0; count < WARM_UP_RUNS + repeats; count++)
+  for (let count = 0; count < warmUps + repeats; count++)
     for (const [index, run] of runs.entries()) results[index]?.push(await run())
-  return results.map((all) => all.slice(WARM_UP_RUNS))
+  return results.map((all) => all.slice(warmUps))
 }
 
 interface Run {
@@ -135,10 +136,11 @@ async function startWorkers(place: Place, server: Running, count: number, fill: 
       for (const worker of workers) worker.off('message', onProgress).send('stop')
       const done = (await Promise.all(workers.map(answerOf))).reduce((sum, each) => sum + each)
       await fill(done - leadJobs - RUN_JOBS)
-      return {
-        rate: (RUN_JOBS * 1_000) / (end.atMs - begin.atMs),
-        costUs: ((end.processorS - begin.processorS) * 1e6) / RUN_JOBS,
-      }
+      const rate = (RUN_JOBS * 1_000) / (end.atMs - begin.atMs)
+      const costUs = ((end.processorS - begin.processorS) * 1e6) / RUN_JOBS
+      const library = place.bullmq === null ? 'tskeeper' : 'BullMQ'
+      console.error(`${count} × ${library}: ${Math.round(rate)} jobs a second, ${Math.round(costUs)} µs a job`)
+      return { rate, costUs }
     },
     async [Symbol.asyncDispose]() {
       for (const worker of workers) worker.kill()
@@ -236,8 +238,8 @@ function partOf(only: string | undefined): string | undefined {
 
 if (process.send !== undefined) await work(JSON.parse(process.argv[2] ?? ''))
 const text = { type: 'string' } as const
-const options = { backlogs: text, workers: text, repeat: text, bullmq: text, redis: text, only: text }
-const { backlogs, workerCounts, repeats, bullmq, folder, only } = readCommandLine(USAGE, { options }, ({ values }) => ({
+const options = { backlogs: text, workers: text, repeat: text, 'warm-up': text, bullmq: text, redis: text, only: text }
+const { backlogs, workerCounts, repeats, warmUps, bullmq, folder, only } = readCommandLine(USAGE, { options }, ({ values }) => ({
   backlogs: (values.backlogs ?? '2000,100000')
     .split(',')
     .map((backlogs) => numberOption({ backlogs }, 'backlogs', 0, integerAtLeast(1_000))),
@@ -245,6 +247,7 @@ const { backlogs, workerCounts, repeats, bullmq, folder, only } = readCommandLin
     .split(',')
     .map((workers) => numberOption({ workers }, 'workers', 0, integerAtLeast(1))),
   repeats: numberOption(values, 'repeat', 7, integerAtLeast(1)),
+  warmUps: numberOption(values, 'warm-up', 3, integerAtLeast(0)),
   bullmq: values.bullmq,
   folder: values.redis,
   only: partOf(values.only),
