@@ -169,6 +169,8 @@ test("a script with a mistake in an ACL closes the node as Apache's shell does, 
       const { err, code } = await zkCli(servers, `addauth digest app:pw\n${line}\nls /\n`)
       expect([err, code], line).toEqual([expect.stringMatching(/small letters.*so no further line is run\n$/s), 1])
     }
+  const { err, code } = await zkCli(servers, 'addauth digest app:pw\nsetAcl /s auth::cdrwa, ip:127.0.0.1:r\nls /\n')
+  expect([err, code]).toEqual([expect.stringMatching(/^Unexpected word.*so no further line is run\n$/s), 1])
   // Apache's shell refuses the first ACL too, and continues.
   expect(await zkCli(servers, 'addauth digest app:pw\nsetAcl /s app\nsetAcl /s auth::rwx\nls /\n')).toMatchObject({ code: 0 })
   expect((await zkCli([...servers, 'get', '/s'])).err).toContain('Insufficient permission')

@@ -99,16 +99,18 @@ export class Shell implements ShellControl {
     const { isJson, words: rest } = takeJson(words)
     const wantsJson = isJson || this.options.isJson
     this.isUnderstood = false
+    const [name = ''] = rest
     const { isScript, isStrict } = this.options
     let isAclRefused = false
     const exitCode = await this.dispatch(rest, wantsJson).catch((error: unknown) => {
       if (error instanceof SuperfluousWordsError) this.hasRefusedWords = true
       const failure = toShellError(error, null)
-      isAclRefused = failure instanceof VoidedAclError || (isStrict === true && failure.code === 'INVALID_ACL')
+      // After a blank in an ACL, Apache's shell applies the entries before it.
+      const isVoided = failure instanceof VoidedAclError || (name === 'setAcl' && error instanceof SuperfluousWordsError)
+      isAclRefused = isVoided || (isStrict === true && failure.code === 'INVALID_ACL')
       this.printFailure(failure, wantsJson)
       return failure.exitCode
     })
-    const [name = ''] = rest
     const isFatal = isAclRefused || meansSafeguard(name) || (isStrict && (name === 'setAcl' || isUnknownCommand(name)))
     if (exitCode !== 0 && isScript && isFatal) {
       this.options.output.error(`${name} has failed, so no further line is run\n`)
