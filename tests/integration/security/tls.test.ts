@@ -100,6 +100,16 @@ test('ssl.server.trustStore decides which clients may connect, instead of ssl.tr
   await expectRefusal(server, alice, 'the certificate of the client is refused')
 })
 
+test.each([{ 'ssl.clientAuth': 'want' }, { secureClientPort: '', secureClientPortAddress: '', 'client.portUnification': true }])(
+  'without a trust store, an optional certificate gives no identity: %o',
+  async (optional) => {
+    await using server = await ServerFixture.start({ ...SECURE, 'ssl.trustStore.location': '', ...optional })
+    await using zk = await connect(`${HOST}:${'ssl.clientAuth' in optional ? server.securePort : server.port}`, over(alice))
+    expect(await zk.whoAmI()).toEqual([{ scheme: 'ip', id: HOST }])
+    expect(server.logger.text('warn')).toContain('ssl.trustStore.location is not set, so no client gets an x509 identity')
+  },
+)
+
 test('verifyCertificate can accept an untrusted certificate, but not one for the wrong name', async () => {
   await using server = await ServerFixture.start(SECURE)
   const seen: string[] = []

@@ -35,7 +35,8 @@ export class ClientTls {
   }
 
   /** Rejects with a `StartupError` if the settings, keys or certificates are invalid. */
-  static async open({ settings, runtime, logger, warnings, metrics, listener }: ClientTlsDeps): Promise<ClientTls> {
+  static async open({ settings: configured, runtime, logger, warnings, metrics, listener }: ClientTlsDeps): Promise<ClientTls> {
+    const settings = withoutPublicAuthorities(configured, logger)
     const handshakes = new TlsHandshakeLimiter({
       listener,
       warnings,
@@ -56,6 +57,19 @@ export class ClientTls {
     this.renewal.stop()
     this.watch.stop()
   }
+}
+
+/**
+ * Asks for no certificate without a trust store, because one from any public authority would give its holder an identity. Where
+ * certificates are required, `checkTrustStores` has refused the start instead.
+ */
+function withoutPublicAuthorities(settings: ClientTlsSettings, logger: Logger): ClientTlsSettings {
+  const { trustStore, clientCertificate } = settings
+  if (trustStore.path !== null || clientCertificate === 'none') return settings
+  logger.warn(
+    `${trustStore.key}.location is not set, so no client gets an x509 identity: set it to a file with the authorities that you trust, or set ssl.clientAuth=none`,
+  )
+  return { ...settings, clientCertificate: 'none' }
 }
 
 /** Throws a `StartupError` if the keys or certificates are invalid. */
