@@ -9,6 +9,7 @@ import {
   hasBlockedLeaderWonAgain,
   hasCongestedLeader,
   hasCopyElectedTwice,
+  hasEmptyWinnerLedLate,
   hasOldMachineVoted,
   hasRejoinedBlockedLeader,
   hasTwoWinners,
@@ -17,6 +18,7 @@ import {
   hasWinnerSeenEmptyMajority,
   isCallBackAwaited,
   isDataBehindEmptyWinner,
+  isForeignDiskMistaken,
   isListOnlyOnEmptyServers,
   isNewVoterAhead,
   isOldAddressAwaited,
@@ -161,7 +163,7 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     invariants: [NO_COMMIT],
     sign: isNewVoterAhead,
     ends: startAbsentServers,
-    manual: 'a new voter can adopt an epoch that only absent voters of the old list have',
+    manual: 'a new or formerly weightless voter can adopt an epoch that only absent voters of the old list have',
     example: { seed: 14_606 },
   },
   {
@@ -240,7 +242,7 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
   },
   {
     kind: 'schedule',
-    cause: 'a voter with an empty disk tells a replaced machine who leads, before the replacement has finished',
+    cause: 'a voter with an empty disk tells a replaced machine who leads, before that leader has seen the replacement finish',
     invariants: [/^replaced: the old machine must not join/, /^I1: two servers must not get a quorum of promises/],
     sign: isReplacementUnfinished,
     leftPremise: 'the old machine does not return if another voter has an empty disk',
@@ -249,13 +251,30 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     example: { seed: 130_092_035 },
   },
   {
-    // The first disk can have rejoined before the second is lost, so a majority has its disks at all times.
     kind: 'schedule',
-    cause: 'a replaced winner sees two disks lost one after the other, waives commit-before-sync, and uses an epoch again',
+    cause: "a winner with only a snapshot and no cluster ID takes another cluster's disk with its own last zxid for a copy",
+    invariants: [/^I9: .* exactly its leader's history/],
+    sign: isForeignDiskMistaken,
+    leftPremise: "no member gets another cluster's disk",
+    manual: 'A winner with only a snapshot and no cluster ID may even let that disk keep its data',
+    example: { seed: 141_024_604 },
+  },
+  {
+    // The first disk, which may be that of a first start, can have joined before the second is lost. So a majority has its disks at all times.
+    kind: 'schedule',
+    cause: 'a replaced winner sees two new disks one after the other, waives commit-before-sync, and uses an epoch again',
     invariants: [/^I1: two servers must not get a quorum of promises/],
     sign: hasWinnerSeenEmptyMajority,
     manual: 'once it has seen a majority of new or incomplete disks, even one after the other',
     example: { seed: 130_001_549 },
+  },
+  {
+    kind: 'schedule',
+    cause: 'a replaced winner without transactions skips commit-before-sync, and leads with a replaced disk',
+    invariants: [/^I6: a replaced leader must commit nothing/],
+    sign: hasEmptyWinnerLedLate,
+    manual: 'That rule does not apply under a leader that has no transaction yet',
+    example: { seed: 141_054_787 },
   },
 ]
 

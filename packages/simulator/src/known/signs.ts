@@ -168,12 +168,16 @@ export function copyNewestList(ensemble: ConsensusEnsemble): void {
   }
 }
 
-/** A voter of only the proposed list has adopted a later epoch than all running voters of the committed list, and one of those is absent. */
+/**
+ * A voter that has weight only in the proposed list has adopted a later epoch than all running servers that may
+ * lead. One that may lead and has that epoch is absent.
+ */
 export function isNewVoterAhead(ensemble: ConsensusEnsemble): boolean {
   const running = runningServersOf(ensemble)
   return running.some(({ id, committed, lastSeen, disk }) => {
-    if (committed.voters.has(id) || !lastSeen.voters.has(id)) return false
-    const peers = ensemble.servers.filter((peer) => committed.voters.has(peer.id) && peer.disk.currentEpoch >= disk.currentEpoch)
+    if (hasWeightIn(committed, id) || !hasWeightIn(lastSeen, id)) return false
+    const isAsFar = (peer: ConsensusServer): boolean => peer.disk.currentEpoch >= disk.currentEpoch
+    const peers = ensemble.servers.filter((peer) => hasWeightIn(committed, peer.id) && isAsFar(peer))
     return peers.length > 0 && peers.every((peer) => !running.includes(peer))
   })
 }
@@ -205,15 +209,22 @@ export function isDataBehindEmptyWinner(ensemble: ConsensusEnsemble): boolean {
   )
 }
 
-/** The end of a replacement is not committed, another voter has lost its disk, and the old machine has accepted a winner's epoch. */
-export function isReplacementUnfinished({ replacement, ledger, settings, servers }: ConsensusEnsemble): boolean {
+/**
+ * The old machine has accepted the epoch of a winner that it follows, and the end of the replacement is not committed, or not in that
+ * winner's log. Another voter has lost its disk, and is still empty, or was when it accepted that epoch.
+ */
+export function isReplacementUnfinished(ensemble: ConsensusEnsemble): boolean {
+  const { replacement, ledger, settings, servers } = ensemble
   if (replacement === null) return false
-  const { id } = replacement.successor
-  const hasOtherLostDisk = [...settings.members.voters].some((other) => other !== id && ledger.diskCountOf(other) > 1)
-  const hasAccepted = servers.some(
-    ({ member, disk }) => member?.leading && disk.acceptedEpoch === replacement.old.disk.acceptedEpoch,
-  )
-  return replacement.recordIn(ledger.committed, id).zxid === 0 && hasOtherLostDisk && hasAccepted
+  const { old } = replacement
+  const winner = followedBy(ensemble, old)
+  if (!winner?.member?.leading || winner.disk.acceptedEpoch !== old.disk.acceptedEpoch) return false
+  if ([ledger.committed, winner.disk.last].every((history) => replacement.recordIn(history, old.id).zxid !== 0)) return false
+  const emptyAcceptors = ledger.emptyAcceptorsOf(old.disk.acceptedEpoch)
+  return servers.some(({ id, disk }) => {
+    const hasLostDisk = id !== old.id && settings.members.voters.has(id) && ledger.diskCountOf(id) > 1
+    return hasLostDisk && (disk.currentEpoch === 0 || emptyAcceptors.has(id))
+  })
 }
 
 /** A winner has adopted an epoch that it never established, and which a majority of the voters has accepted with empty disks. */
@@ -222,6 +233,30 @@ export function hasWinnerSeenEmptyMajority({ servers, ledger }: ConsensusEnsembl
     if (!member?.leading || ledger.epochs.has(currentEpoch)) return false
     return isQuorumOf(committed.membership, ledger.emptyAcceptorsOf(currentEpoch))
   })
+}
+
+/** A leader without transactions has established its epoch after a later one, and a voter whose disk was replaced follows it. */
+export function hasEmptyWinnerLedLate(ensemble: ConsensusEnsemble): boolean {
+  const { servers, ledger } = ensemble
+  const [epoch, history] = [...ledger.epochs].at(-1) ?? []
+  if (history?.zxid !== 0 || epoch === Math.max(...ledger.epochs.keys())) return false
+  return servers.some((server) => {
+    const leader = followedBy(ensemble, server)
+    return leader?.disk.currentEpoch === epoch && hasWeightIn(server.committed, server.id) && ledger.diskCountOf(server.id) > 1
+  })
+}
+
+/** A winner has only a snapshot, and no cluster ID. Its follower has an ID, and another transaction under the winner's last zxid. */
+export function isForeignDiskMistaken(ensemble: ConsensusEnsemble): boolean {
+  return (
+    ensemble.ledger.isVoid &&
+    ensemble.servers.some((server) => {
+      const winner = followedBy(ensemble, server)
+      if (!winner?.member?.leading || winner.disk.log.length > 0 || winner.disk.clusterId !== 0) return false
+      const { clusterId, last } = server.disk
+      return clusterId !== 0 && last.zxid === winner.disk.last.zxid && last !== winner.disk.last
+    })
+  )
 }
 
 function followedBy({ servers }: ConsensusEnsemble, { member }: ConsensusServer): ConsensusServer | undefined {
@@ -238,6 +273,10 @@ function newestListOf(servers: readonly ConsensusServer[]): ConsensusServer['com
 
 function isAheadOfAll(server: ConsensusServer, servers: readonly ConsensusServer[]): boolean {
   return servers.every((other) => other === server || other.disk.last.zxid < server.disk.last.zxid)
+}
+
+function hasWeightIn(list: ConsensusServer['committed'], id: number): boolean {
+  return list.voters.has(id) && list.weightOf(id) > 0
 }
 
 function hasData({ disk }: ConsensusServer): boolean {

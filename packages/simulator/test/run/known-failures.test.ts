@@ -44,6 +44,14 @@ test.each(OF_SCHEDULES)('a schedule still fails because $cause', ({ cause, examp
   expect(ends !== undefined, 'an outage needs a stated end').toBe(isOutage)
 })
 
+test.each([
+  { variant: 'the new voter had no weight', seed: 141_019_942, timing: 0, cause: 'needs a new voter that is ahead' },
+  { variant: 'the old machine completes a used epoch', seed: 141_000_442, timing: 0, cause: 'tells a replaced machine' },
+  { variant: 'the winner has missed the end of a replacement', seed: 141_000_187, timing: 30, cause: 'tells a replaced machine' },
+])('a cause is also recognised if $variant', ({ seed, timing, cause }) => {
+  expect(knownCauseOfSchedule(runSchedule(seed, { timing }))?.cause).toContain(cause)
+})
+
 test.each(OF_SCHEDULES.filter(({ ends }) => ends !== undefined))('an outage that does not end is not "$cause"', ({ example }) => {
   const outcome = runSchedule(example.seed, example)
   for (const server of outcome.ensemble.servers) server.diskBusyUntilMs = Number.MAX_SAFE_INTEGER
@@ -59,6 +67,7 @@ test.each([
   ['fence-needs-serving-leader', [19, 39, 49]],
   ['new-disk-supports-anyone', [34, 193]],
   ['copied-disk-promises', [14, 39, 119]],
+  ['no-flush-at-newleader', [1, 3, 5]],
 ])('the failures of the planted bug %s are not known', (name, seeds) => {
   const bug = PLANTED_BUGS[name] ?? expect.unreachable()
   onTestFinished(bug.plant())
