@@ -116,11 +116,9 @@ export class Lock implements Acquirable {
    * An aborted `lease.signal` is no loss if the release shows that the node survived. If the session may have expired when `task`
    * ends, a connected client waits up to 2 s for that answer, and the call rejects without it. If the session is certainly alive then, a
    * release without an answer counts as a success, even if another client has deleted the node unnoticed.
-   *
-   * Without a connection, an aborted `signal` ends the wait for the release, which continues in the background.
    */
   withLock<T>(task: (lease: Lease) => Promise<T> | T, options?: WaitOptions): Promise<T> {
-    return withLease(this.#zk, this.acquire(options), task, options?.signal)
+    return withLease(this.acquire(options), task)
   }
 
   /** The holder of the lock (the first) and the waiting clients, in order. The list may be outdated when you get it. */

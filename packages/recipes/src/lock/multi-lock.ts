@@ -110,7 +110,7 @@ export class MultiLock implements Acquirable {
 
   /** Runs `task` with all of the locks, as `Lock.withLock` does. Rejects with `LEASE_LOST` if any of them was lost. */
   withLock<T>(task: (lease: MultiLease) => Promise<T> | T, options?: WaitOptions): Promise<T> {
-    return withLease(this.#zk, this.acquire(options), task, options?.signal)
+    return withLease(this.acquire(options), task)
   }
 }
 

@@ -167,6 +167,6 @@ class Side implements LockSide {
   }
 
   withLock<T>(task: (lease: Lease) => Promise<T> | T, options?: WaitOptions): Promise<T> {
-    return withLease(this.#zk, this.acquire(options), task, options?.signal)
+    return withLease(this.acquire(options), task)
   }
 }

@@ -136,7 +136,7 @@ export class ReentrantLock {
 
   /** Runs `task` with the lock held for `owner`, as `Lock.withLock` does. Rejects with `LEASE_LOST` if the lock was lost. */
   withLock<T>(owner: unknown, task: (lease: Lease) => Promise<T> | T, options?: WaitOptions): Promise<T> {
-    return withLease(this.#zk, this.acquire(owner, options), task, options?.signal)
+    return withLease(this.acquire(owner, options), task)
   }
 
   /** The number of the owner's unreleased acquisitions. */

@@ -190,7 +190,7 @@ export class Semaphore {
 
   /** Runs `task` with a lease, as `Lock.withLock` does. Rejects with `LEASE_LOST` if any of its permits was lost. */
   withLock<T>(task: (lease: Lease) => Promise<T> | T, options?: WaitOptions & { readonly permits?: number }): Promise<T> {
-    return withLease(this.#zk, this.acquire(options), task, options?.signal)
+    return withLease(this.acquire(options), task)
   }
 
   /** How many permits are taken now, at most `permitsMax`. The number may be outdated when you get it. */

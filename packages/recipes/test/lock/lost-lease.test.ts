@@ -203,10 +203,7 @@ test('withLock rejects if no server ever confirms a suspect session', async () =
   await expect(running).rejects.toMatchObject(LOST)
 })
 
-test.each([
-  ['its session is suspect', LOST],
-  ["the caller's signal is aborted", { value: 'done' }],
-])('in an outage, withLock does not wait if %s, and its nodes are deleted later', async (_, expected) => {
+test('in an outage, withLock does not wait if its session is suspect, and its nodes are deleted later', async () => {
   await using world = await start()
   const operator = await world.client()
   for (const [kind, run] of Object.entries(KINDS)) {
@@ -214,26 +211,42 @@ test.each([
     let skewMs = 0
     const clock = { nowMs: () => runtime.clock.nowMs(), monotonicMs: () => runtime.clock.monotonicMs() + skewMs }
     const zk = await world.proxied({ sessionTimeoutMs: SESSION_TIMEOUT_MS, runtime: { ...runtime, clock } })
+    let nodes: string[] = []
+    const task = async (): Promise<string> => {
+      nodes = await zk.getEphemerals('/app')
+      world.proxy.block()
+      await until(() => zk.state === 'suspended')
+      skewMs += SESSION_TIMEOUT_MS
+      return 'done'
+    }
+    await expect(run(zk, task), kind).rejects.toMatchObject(LOST)
+    const { sessionId } = zk
+    world.proxy.unblock()
+    for (const node of nodes) await until(async () => (await operator.exists(node)) === null)
+    expect([nodes.length > 0, zk.sessionId, zk.state], kind).toEqual([true, sessionId, 'connected'])
+    await zk.close()
+  }
+})
+
+test('a shutdown during a short disconnect leaves no node behind', async () => {
+  await using world = await start()
+  const operator = await world.client()
+  for (const [kind, run] of Object.entries(KINDS)) {
+    const zk = await world.proxied({ sessionTimeoutMs: SESSION_TIMEOUT_MS })
     const stop = new AbortController()
     let nodes: string[] = []
     const task = async (): Promise<string> => {
       nodes = await zk.getEphemerals('/app')
       world.proxy.block()
       await until(() => zk.state === 'suspended')
-      if (expected === LOST) skewMs += SESSION_TIMEOUT_MS
-      else stop.abort()
+      stop.abort()
+      setImmediate(() => world.proxy.unblock())
       return 'done'
     }
-    const outcome = await run(zk, task, { signal: stop.signal }).then(
-      (value) => ({ value }),
-      (error: unknown) => error,
-    )
-    expect(outcome, kind).toMatchObject(expected)
-    const { sessionId } = zk
-    world.proxy.unblock()
-    for (const node of nodes) await until(async () => (await operator.exists(node)) === null)
-    expect([nodes.length > 0, zk.sessionId, zk.state], kind).toEqual([true, sessionId, 'connected'])
+    expect(await run(zk, task, { signal: stop.signal }), kind).toBe('done')
     await zk.close()
+    const left = await Promise.all(nodes.map((node) => operator.exists(node)))
+    expect([...new Set(left)], kind).toEqual([null])
   }
 })
 
