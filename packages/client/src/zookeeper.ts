@@ -599,8 +599,7 @@ export class ZooKeeper implements AsyncDisposable {
   /**
    * Ends the session: waits for the answers to earlier requests, and deletes the session's ephemeral nodes. After `deadlineMs`
    * the client drops the connection and leaves the session to expire. So it does without a connection, except that it first
-   * waits up to 8 s, or `requestTimeoutMs` if that is less, if it has just left a silent or partitioned server. Never rejects. Does
-   * nothing on a client that `at` returned.
+   * waits up to 8 s if it has just left a silent or partitioned server. Never rejects. Does nothing on a client that `at` returned.
    *
    * An aborted `signal` sets a deadline of 250 ms, so that a reachable server still ends the session.
    */

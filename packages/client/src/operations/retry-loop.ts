@@ -9,7 +9,6 @@ import {
   WRITE_GUARD_OPTION,
   type WriteGuardWithServerPath,
 } from '../session/request.ts'
-import type { RetriedRead } from '../session/retried-reads.ts'
 import { normalizeDeadlineMs } from './arguments.ts'
 
 /** The client settings that retries need. */
@@ -19,6 +18,14 @@ export interface RetryContext {
   readonly retry: RetryPolicy
   /** The default deadline. */
   readonly requestTimeoutMs: number | null
+}
+
+/** A read's further condition for retries, besides the policy: no later write may have changed its result. */
+export interface RetryCondition {
+  /** Called just before each retry. If it returns false, the call rejects with its last error. */
+  mayRepeat(): boolean
+  /** Called when the call has settled. */
+  stop(): void
 }
 
 /** Appended to the error message of a call that was retried after a lost reply. */
@@ -38,7 +45,7 @@ export async function withRetries<T>(
   isIdempotent: boolean,
   options: OperationOptions | undefined,
   attempt: (options: OperationOptions) => Promise<T>,
-  read?: RetriedRead,
+  condition?: RetryCondition,
 ): Promise<T> {
   const policy = retryPolicyOf(context, options)
   const { clock, random } = context.runtime
@@ -46,26 +53,23 @@ export async function withRetries<T>(
   const limits = new CallLimits(context, options)
   let isInDoubt = false
   try {
-    let pending = attempt(limits.remaining())
     for (let count = 1; ; count++) {
       try {
-        return await pending
+        return await attempt(limits.remaining())
       } catch (error) {
         if (!isZooKeeperError(error) || !error.isRetryable || error.code === 'TIMEOUT') throw error
         if (error.mayHaveBeenApplied && !isIdempotent && !policy.repeatsAmbiguousWrites) throw error
         const delayMs = policy.nextDelayMs(count, clock.monotonicMs() - startedMs, error, random) ?? null
         if (delayMs === null || delayMs >= limits.remainingMs) throw error
         isInDoubt ||= error.mayHaveBeenApplied
-        await pauseThen(context.runtime, delayMs, options?.signal, read, () => {
-          if (read !== undefined && read.laterWriteCount > 0) throw overtakenError(error)
-          pending = attempt(limits.remaining())
-        })
+        await abortableSleep(context.runtime, delayMs, options?.signal)
+        if (condition?.mayRepeat() === false) throw overtakenError(error)
       }
     }
   } catch (error) {
     throw isInDoubt ? afterChange(error, EARLIER_ATTEMPT_MAY_HAVE_APPLIED_TEXT) : error
   } finally {
-    read?.stop()
+    condition?.stop()
   }
 }
 
@@ -117,37 +121,17 @@ export class CallLimits {
 
 /** Resolves after `delayMs`. Rejects with `ABORTED` if the signal is aborted first. */
 export function abortableSleep(runtime: ClientRuntime, delayMs: number, signal?: AbortSignal): Promise<void> {
-  return pauseThen(runtime, delayMs, signal, undefined, () => undefined)
-}
-
-/** Like `abortableSleep`, but `read` can end the pause early. Calls `next` at the very end of the pause, before any other request. */
-function pauseThen(
-  runtime: ClientRuntime,
-  delayMs: number,
-  signal: AbortSignal | undefined,
-  read: RetriedRead | undefined,
-  next: () => void,
-): Promise<void> {
   return new Promise((resolve, reject) => {
-    const end = (): void => {
-      read?.deferred.drain()
-      // A deferred write may have ended the pause already.
-      if (read?.endPause === null) return
+    const onAbort = (): void => {
       timer.cancel()
-      stopListening()
-      if (read !== undefined) read.endPause = null
-      try {
-        if (signal?.aborted === true)
-          throw new ZooKeeperError('ABORTED', 'aborted by the caller (ABORTED)', { cause: signal.reason })
-        resolve(next())
-      } catch (error) {
-        reject(error)
-      }
+      reject(new ZooKeeperError('ABORTED', 'aborted by the caller (ABORTED)', { cause: signal?.reason }))
     }
-    const timer = runtime.timers.after(delayMs, end)
-    const stopListening = whenAborted(signal, end)
-    if (read !== undefined) read.endPause = end
-    if (signal?.aborted === true) end()
+    const timer = runtime.timers.after(delayMs, () => {
+      stopListening()
+      resolve()
+    })
+    const stopListening = whenAborted(signal, onAbort)
+    if (signal?.aborted === true) onAbort()
   })
 }
 

@@ -12,7 +12,6 @@ import { type ClientState, isFinalState } from '../state.ts'
 import type { Connection } from './connection.ts'
 import { type AnyRequest, internalRequest } from './request.ts'
 import type { SessionLiveness } from './session-liveness.ts'
-import type { SessionSettings } from './session-settings.ts'
 
 /** The time that `close` has left once its signal is aborted. A shutdown often passes the signal that started it. */
 const ABORTED_CLOSE_MS = 250
@@ -43,7 +42,6 @@ export class SessionCloser {
   readonly #owner: SessionCloserOwner
   readonly #runtime: ClientRuntime
   readonly #liveness: SessionLiveness
-  readonly #requestTimeoutMs: number
   readonly #limits: TimerHandle[] = []
   #resolveEnded: () => void = () => undefined
   readonly #ended = new Promise<void>((resolve) => {
@@ -58,11 +56,10 @@ export class SessionCloser {
   /** When the client left a server that may be alive, or null if it did not. */
   #movedEarlyMs: number | null = null
 
-  constructor(owner: SessionCloserOwner, { runtime, requestTimeoutMs }: SessionSettings, liveness: SessionLiveness) {
+  constructor(owner: SessionCloserOwner, runtime: ClientRuntime, liveness: SessionLiveness) {
     this.#owner = owner
     this.#runtime = runtime
     this.#liveness = liveness
-    this.#requestTimeoutMs = requestTimeoutMs ?? Number.POSITIVE_INFINITY
   }
 
   get isClosing(): boolean {
@@ -84,7 +81,7 @@ export class SessionCloser {
     const end = (): void => this.#owner.finishClose()
     const waitMs = this.#owner.readyConnection === null ? this.#serverWaitMs() : null
     if (this.#isOver || waitMs === 0) return end()
-    if (waitMs !== null) this.#endUnlessConnectedAfter(waitMs)
+    this.#endUnlessConnectedAfter(waitMs)
     this.#request = internalRequest(closeSession, undefined, end, end)
     this.#request.credentialCount = credentialCount
     this.trySend()
@@ -162,13 +159,8 @@ export class SessionCloser {
     this.#limits.push(timer)
   }
 
-  /** Like a call, `close` waits no longer than `requestTimeoutMs` for a server. With a connection, it waits for its reply. */
-  #endUnlessConnectedAfter(waitMs: number): void {
-    const wait = afterDeadline(
-      this.#runtime,
-      Math.min(waitMs, this.#requestTimeoutMs),
-      () => this.#owner.readyConnection === null && this.#owner.finishClose(),
-    )
+  #endUnlessConnectedAfter(waitMs: number | null): void {
+    const wait = afterDeadline(this.#runtime, waitMs, () => this.#owner.readyConnection === null && this.#owner.finishClose())
     if (wait !== null) this.#limits.push(wait)
   }
 

@@ -33,6 +33,7 @@ import { DeferredCalls } from './deferred-calls.ts'
 import { DeletionListeners } from './deletion-listeners.ts'
 import { EMPTY_SESSION_PASSWORD, type HandshakeReply } from './handshake.ts'
 import { LastZxid } from './last-zxid.ts'
+import { effectsOf } from './read-dependencies.ts'
 import { ReadFence } from './read-fence.ts'
 import {
   type AnyRequest,
@@ -46,7 +47,6 @@ import {
   WRITE_GUARD_OPTION,
 } from './request.ts'
 import { isRefusal, RequestRecovery } from './request-recovery.ts'
-import { RetriedReads } from './retried-reads.ts'
 import { SaslLogin } from './sasl-login.ts'
 import { SessionCloser, type SessionCloserOwner } from './session-closer.ts'
 import { SessionLiveness } from './session-liveness.ts'
@@ -96,13 +96,13 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   readonly watches: WatchDispatcher
   readonly settings: SessionSettings
   readonly pathWrites: WriteTracker = new WriteTracker(pathsOf)
-  /** Counts a delete when it has succeeded, whereas `pathWrites` counts a write when it is submitted. */
+  readonly writeEffects: WriteTracker = new WriteTracker(effectsOf)
+  /** Counts a delete when it has succeeded, whereas the other trackers count a write when it is submitted. */
   readonly deletedPaths: WriteTracker = new WriteTracker(deletedPathsOf)
   readonly deletions: DeletionListeners = new DeletionListeners()
   /** Event paths are relative to this chroot. */
   readonly chroot: Chroot
   readonly deferred: DeferredCalls = new DeferredCalls()
-  readonly retriedReads: RetriedReads = new RetriedReads(this.deferred)
   /** Whether this session has sent an ephemeral create, or was begun by another client. */
   mayOwnEphemerals: boolean
   readonly #runtime: ClientRuntime
@@ -156,7 +156,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
       this.stateEmitter.emitSuspect(isSuspect)
       if (isSuspect) this.#lossDetector.review()
     })
-    this.#closer = new SessionCloser(this, settings, this.#liveness)
+    this.#closer = new SessionCloser(this, settings.runtime, this.#liveness)
     this.#context = {
       runtime: settings.runtime,
       requestBytesMax: settings.maxPacketBytes,
@@ -259,17 +259,17 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
       const request = new Request(operation, path, serverPath, body, watch, resolve, reject) as unknown as AnyRequest
       request.recipient = showsCaller ? 'program' : 'library'
       request.credentialCount = this.#auth.count
+      if (operation.isWrite) {
+        this.pathWrites.record(request)
+        this.writeEffects.record(request)
+      }
       if (options.linearizable === true) request.isLinearizable = !operation.isWrite
       if (this.settings.retryWrites) request.isRepeatable = operation.endsWithConnection !== true
       if (operation.isWrite) request.guard = options[WRITE_GUARD_OPTION] ?? null
       if (request.guard?.isTrusted === true) this.#ready?.guards.pass(request)
       const tracing = this.#runtime.tracing
       if (tracing?.isEnabled === true) this.#trace(request)
-      if (operation.isWrite) {
-        this.pathWrites.record(request)
-        this.retriedReads.submitted(request)
-        this.deletions.submitted(request)
-      }
+      if (operation.isWrite) this.deletions.submitted(request)
       const deadlineMs = normalizeDeadlineMs(options.deadlineMs ?? this.settings.requestTimeoutMs)
       if (deadlineMs !== null || options.signal !== undefined) {
         applySignalAndDeadline(request, options, deadlineMs, this.#runtime)

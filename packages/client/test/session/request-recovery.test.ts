@@ -438,21 +438,6 @@ test('close without a connection rejects lost writes as unknown', async () => {
   expect([results(calls), world.timerCount]).toMatchObject([[UNKNOWN], 0])
 })
 
-test.each([
-  [{}, 8_000],
-  [{ requestTimeoutMs: 500 }, 500],
-])('after an early move, a client with %o waits %i ms for a server to close its session', async (options, waitMs) => {
-  const { world, server, zk, setAll, cut } = await stage(options)
-  await setAll('/a')
-  server.mode = 'silent'
-  await cut()
-  const closed = outcomeOf(zk.close())
-  await world.run(waitMs - 1)
-  expect(closed.isSettled).toBe(false)
-  await world.run(1)
-  expect(closed.isSettled).toBe(true)
-})
-
 test('close on the new connection waits for the lost writes', async () => {
   const { zk, received, reconnect, passFence, answer, setAll } = await stage()
   const { calls, sent } = await setAll('/a')

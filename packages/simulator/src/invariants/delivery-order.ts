@@ -55,12 +55,6 @@ export class DeliveryOrderChecker {
     return call
   }
 
-  /** Begins a `get` with a retry policy, which may settle out of order. Returns the check of the `set` whose data it has read. */
-  beginRetriedRead(): (writer: number) => void {
-    const number = ++this.callCount
-    return (writer) => this.checkWriter(`the retried get ${number}`, number, writer)
-  }
-
   removingWatches(): void {
     this.lastRemoval = ++this.callCount
   }
@@ -99,7 +93,8 @@ export class DeliveryOrderChecker {
     if (this.state !== 'connected') this.fail(`gets the result of ${name} while it is ${this.state}`)
     if (mzxid < this.resultZxid) this.fail(`gets ${hexText(mzxid)} from ${name} after a result with ${hexText(this.resultZxid)}`)
     this.resultZxid = mzxid
-    this.checkWriter(name, call.number, writer)
+    if (writer > call.number) this.fail(`reads the data of the later set ${writer} with ${name}`)
+    if (this.unapplied.has(writer)) this.fail(`reads the data of set ${writer}, whose error said that it was not applied`)
     for (const [read, seen] of this.watches)
       if (seen !== null && mzxid > seen) this.fail(`gets ${hexText(mzxid)} from ${name} before the event for ${nameOf(read)}`)
     if (this.watches.has(call)) this.watches.set(call, mzxid)
@@ -132,11 +127,6 @@ export class DeliveryOrderChecker {
       if (other.number < call.number && (!this.mayBeRepeated(call) || isOrdered(other)))
         this.fail(`gets the outcome of ${nameOf(call)} before that of ${nameOf(other)}`)
     }
-  }
-
-  private checkWriter(readName: string, readNumber: number, writer: number): void {
-    if (writer > readNumber) this.fail(`reads the data of the later set ${writer} with ${readName}`)
-    if (this.unapplied.has(writer)) this.fail(`reads the data of set ${writer}, whose error said that it was not applied`)
   }
 
   /** Checks that a write ran with the identities of all earlier `addAuth` calls, and of no later one. */

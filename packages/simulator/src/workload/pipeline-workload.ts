@@ -1,7 +1,7 @@
 // A program that makes many calls on one node at once, and tells `DeliveryOrderChecker` of each result, watch event and change of state at the
 // moment at which the client delivers it. No other client writes that node.
 
-import { internalChecks, isZooKeeperError, type OperationOptions, retries, type Stat, ZooKeeper } from '@tskeeper/client'
+import { internalChecks, isZooKeeperError, type OperationOptions, type Stat, ZooKeeper } from '@tskeeper/client'
 import { SeededRandom } from '@tskeeper/core'
 import { DeliveryOrderChecker, type OrderedClientCall } from '../invariants/delivery-order.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
@@ -47,7 +47,6 @@ export class PipelineWorkload {
     const calls: Promise<unknown>[] = this.deps.nodes.exists(path) ? [] : [zk.create(path)]
     for (let left = 3 + random.below(10); left > 0; left--) calls.push(this.call(random))
     this.isClosed = random.below(15) === 0
-    if (random.below(2) === 0) this.readWithRetries(random.pick([10, 300, 3000]))
     // If the connection breaks during `close`, that call resolves a few microtasks before writes pending under `retryWrites` reject.
     if (this.isClosed)
       calls.push(
@@ -86,15 +85,6 @@ export class PipelineWorkload {
     const call = order.begin('get', linearizable)
     const reading = zk.get(path, { ...limits, linearizable, ...(dice < 80 && { watch: order.watchOf(call) }) })
     return this.follow(call, reading, (value) => ({ stat: value.stat, writer: Number(value.text()) }))
-  }
-
-  /** Nobody waits for this read, so the writes of the next series find it in flight, queued, or in a pause of its policy. */
-  private readWithRetries(delayMs: number): void {
-    const check = this.order.beginRetriedRead()
-    this.zk.get(this.path, { retry: retries.bounded({ delayMs }) }).then(
-      (value) => check(Number(value.text())),
-      (error: unknown) => isZooKeeperError(error) || this.deps.onViolation(error),
-    )
   }
 
   /** Gives a few calls a short deadline or an abort signal, so that they are cancelled at a random stage. */
