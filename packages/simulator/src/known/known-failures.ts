@@ -17,6 +17,7 @@ import {
   hasUnusedClusterId,
   hasWinnerSeenEmptyMajority,
   isCallBackAwaited,
+  isCutOffCopyAwaited,
   isDataBehindEmptyWinner,
   isForeignDiskMistaken,
   isListOnlyOnEmptyServers,
@@ -183,6 +184,15 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     ends: 'within 5 s',
     manual: 'and then regains only the other members, recovery can exceed 5 s',
     example: { seed: 555_009_957 },
+  },
+  {
+    kind: 'schedule',
+    cause: 'a winner waits for a copied disk that was partitioned while it synchronised, and its rival waits for that winner',
+    invariants: [NO_COMMIT],
+    sign: isCutOffCopyAwaited,
+    ends: 'within initLimit',
+    manual: 'It can take `initLimit` if the leader does not serve yet',
+    example: { seed: 141_072_290 },
   },
   {
     kind: 'schedule',

@@ -67,6 +67,24 @@ export function hasCopyElectedTwice(ensemble: ConsensusEnsemble): boolean {
   })
 }
 
+/**
+ * A winner still waits for a copied disk to finish synchronising, although they are partitioned. That disk has accepted the next epoch, of a
+ * rival that cannot count it.
+ */
+export function isCutOffCopyAwaited(ensemble: ConsensusEnsemble): boolean {
+  const running = runningServersOf(ensemble)
+  const winnerIn = (phase: string): ConsensusServer | undefined =>
+    running.find(({ member }) => member?.leading?.leader.phase === phase)
+  const [former, rival] = [winnerIn('newLeader'), winnerIn('promises')]
+  if (former === undefined || rival?.disk.acceptedEpoch !== former.disk.currentEpoch + 1) return false
+  return running.some(
+    ({ id, disk, machine }) =>
+      (disk.ownerId ?? id) !== id &&
+      disk.acceptedEpoch === rival.disk.acceptedEpoch &&
+      ensemble.network.isCut(former.machine.address, machine.address),
+  )
+}
+
 /** A winner with a blocked port is ahead of all others, and has accepted the epoch of a rival, which therefore had to yield to it. */
 export function hasBlockedLeaderWonAgain(ensemble: ConsensusEnsemble): boolean {
   const running = runningServersOf(ensemble)
