@@ -70,28 +70,6 @@ test('the jobs of a batch share their transactions, and short ones need no watch
   expect(counts.requests / 2_000).toBeLessThan(1.3)
 })
 
-test('workers that all wait long for a processor do not pass each other', async () => {
-  const fleet = await WorkerFleet.start(1, 'FifoQueue', DEFAULT_SESSION_MS)
-  const { world } = fleet.site
-  for (let count = 0; count < 1_500; count++) fleet.put(String(count))
-  await fleet.site.pass(1_000)
-  const counts = countTraffic(fleet)
-  for (let count = 0; count < 20; count++) {
-    const { machine } = fleet.addWorker(() => {}, { concurrency: 4 })
-    const starve = (): void => {
-      machine.pause()
-      world.after(fleet.upTo(800), () => {
-        machine.resume()
-        world.after(0.1, starve)
-      })
-    }
-    world.after(100, starve)
-  }
-  await fleet.until(() => fleet.done.size >= 1_200, 600_000, 'the jobs are not done')
-  // A full batch lists the claims and the wait queue once, which makes 0.5 for a job. Each pass and each lost race repeats both.
-  expect(counts.lists / 1_200).toBeLessThan(1)
-})
-
 test('a distant worker does not set the pace of the wait queue', async () => {
   const near = Array(8).fill(0)
   const [without, beside] = [await drain(200, near), await drain(200, [150, ...near])]

@@ -218,13 +218,11 @@ export class Waiter implements Disposable {
     const waitQueue = this.#waitQueue
     const { yielded } = waitQueue
     const nowMs = zk.runtime.clock.monotonicMs()
-    // No upper limit: on an overloaded machine all waiters are slow. If they passed each other, the lost races would add to the load.
-    const patienceMs = Math.max(PATIENCE_MS_MIN, 2 * (this.#turnMs ?? 0))
-    const hasSeenLately = yielded !== null && nowMs - yielded.atMs <= Math.max(POLL_MS, patienceMs)
+    const patienceMs = Math.min(POLL_MS, Math.max(PATIENCE_MS_MIN, 2 * (this.#turnMs ?? 0)))
     const sinceMs = new Map(ahead.map(({ name }) => [name, yielded?.sinceMs.get(name) ?? nowMs]))
     const stalled = [...sinceMs].filter(([, seenMs]) => nowMs - seenMs > patienceMs).map(([name]) => name)
     const first = ahead[0]?.name
-    if (first !== undefined && stalled.length === 0 && !wasWoken && !hasSeenLately) {
+    if (first !== undefined && stalled.length === 0 && !wasWoken && (yielded === null || nowMs - yielded.atMs > POLL_MS)) {
       const statOf = (node: string) =>
         unlessAborted(
           signal,
