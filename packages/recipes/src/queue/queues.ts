@@ -390,7 +390,8 @@ abstract class Queue<T> implements TakeSide {
    * change, `write` suffices if the node could get the queue's ACL. If it is read-only instead, `setAcl -R` reports it and
    * changes all other nodes, which is all that consumers need.
    *
-   * Consumers count their claims in `<path>/_tskeeper_admissions`, which gets the queue's ACL like its other nodes. They reject with
+   * Consumers count their claims in `<path>/_tskeeper_admissions`, which gets the queue's ACL. Without `acl.inherit`, the option
+   * `acl` or the permission `admin`, it is as open as the claims, and any client can reset the rate or stall the queue. Consumers reject with
    * `NO_AUTH` if they may not write it. So the call refuses a limit with `NO_AUTH` if an entry of that ACL has `create` and `delete`, but
    * not `write`.
    *
