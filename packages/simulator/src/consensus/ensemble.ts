@@ -31,9 +31,19 @@ export interface MachineReplacementInProgress {
   readonly old: ConsensusServer
   /** Whether the member list has the new machine, which may then start. */
   readonly isListed: boolean
+  /** The epoch that the old machine had accepted when it died. */
+  readonly formerEpoch: number
   recordIn(tree: Transaction, id: number): Replacement
   /** Called for each event of a current ensemble member. */
   memberActs(server: ConsensusServer): void
+}
+
+/** A server has decided to follow a leader that it had abandoned, and that had kept its role meanwhile. */
+export interface Rejoin {
+  readonly server: ConsensusServer
+  readonly leader: ConsensusServer
+  readonly epoch: number
+  readonly atMs: number
 }
 
 export class ConsensusEnsemble implements ScheduleContext {
@@ -46,6 +56,8 @@ export class ConsensusEnsemble implements ScheduleContext {
   readonly transactions: TransactionRegistry = new TransactionRegistry()
   readonly batches: Packet[][] = []
   readonly reached: Set<CoveragePoint | ConsensusEventName> = new Set()
+  /** For `known/signs.ts`: a member forgets whom it has abandoned as soon as it serves. */
+  readonly rejoins: Rejoin[] = []
   /** Null unless the schedule keeps a transcript. */
   readonly trace: ((text: string) => void) | null
   /** A schedule replaces at most one machine. */
@@ -140,6 +152,7 @@ export class ConsensusEnsemble implements ScheduleContext {
       )
     if (event === 'looks' && this.hasStaleVotes) this.mislead(server)
     if (event === 'wins') this.checkVotes(server)
+    if (event === 'follows') this.recordRejoin(server)
     if (event === 'serves' || event === 'establishes') server.servedAtMs = Math.min(server.servedAtMs, this.world.nowMs)
     if (event === 'establishes' || event === 'begins to feed') {
       const isReplaced = disk.currentEpoch < Math.max(...this.ledger.epochs.keys())
@@ -165,6 +178,13 @@ export class ConsensusEnsemble implements ScheduleContext {
         if (id !== server.id)
           election.machine.notification(id, id === stale.id ? vote : { ...vote, state: PeerState.following }, this.world.nowMs)
     })
+  }
+
+  private recordRejoin(server: ConsensusServer): void {
+    const { member } = server
+    const leader = this.servers.find(({ id }) => id === member?.election.machine.outcomeNotification.leader)
+    if (leader?.member?.leading?.leader.phase === 'leading' && member?.lifecycle.backoff.backoffOf(leader.id) === 2)
+      this.rejoins.push({ server, leader, epoch: leader.disk.currentEpoch, atMs: this.world.nowMs })
   }
 
   private checkVotes(winner: ConsensusServer): void {

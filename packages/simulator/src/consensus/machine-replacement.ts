@@ -13,6 +13,7 @@ const POLL_MS = 50
 export class MachineReplacement implements MachineReplacementInProgress {
   readonly successor: ConsensusServer
   readonly old: ConsensusServer
+  readonly formerEpoch: number
   isListed = false
   private readonly ensemble: ConsensusEnsemble
   private readonly formerAddresses: readonly string[]
@@ -24,6 +25,7 @@ export class MachineReplacement implements MachineReplacementInProgress {
   constructor(ensemble: ConsensusEnsemble, server: ConsensusServer) {
     this.ensemble = ensemble
     this.successor = server
+    this.formerEpoch = server.disk.acceptedEpoch
     this.formerAddresses = [addressText({ host: server.machine.address, port: ELECTION_PORT })]
     this.old = server.leaveMachine(`${server.machine.address}b`, (event) => this.oldMachineActs(event))
     server.mount(new ModelDisk())

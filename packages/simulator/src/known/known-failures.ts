@@ -10,6 +10,7 @@ import {
   hasCongestedLeader,
   hasCopyElectedTwice,
   hasEmptyWinnerLedLate,
+  hasOldMachineKeptEpoch,
   hasOldMachineVoted,
   hasRejoinedBlockedLeader,
   hasTwoWinners,
@@ -18,6 +19,7 @@ import {
   hasWinnerSeenEmptyMajority,
   isCallBackAwaited,
   isCutOffCopyAwaited,
+  isDataBehindDesignatedLeader,
   isDataBehindEmptyWinner,
   isForeignDiskMistaken,
   isListOnlyOnEmptyServers,
@@ -262,6 +264,16 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
   },
   {
     kind: 'schedule',
+    cause: 'a lagging voter tells the new list to a replaced machine that had already accepted the epoch of the leader',
+    invariants: [/^replaced: the old machine must not join/],
+    sign: hasOldMachineKeptEpoch,
+    leftPremise: 'the old machine does not return if another voter is down during the replacement',
+    manual: 'may later tell the old machine the new member list',
+    page: 'operating/runbook.md',
+    example: { seed: 141_136_246 },
+  },
+  {
+    kind: 'schedule',
     cause: "a winner with only a snapshot and no cluster ID takes another cluster's disk with its own last zxid for a copy",
     invariants: [/^I9: .* exactly its leader's history/],
     sign: isForeignDiskMistaken,
@@ -272,7 +284,8 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
   {
     // The first disk, which may be that of a first start, can have joined before the second is lost. So a majority has its disks at all times.
     kind: 'schedule',
-    cause: 'a replaced winner sees two new disks one after the other, waives commit-before-sync, and uses an epoch again',
+    cause:
+      'a replaced winner sees two new or incomplete disks one after the other, waives commit-before-sync, and uses an epoch again',
     invariants: [/^I1: two servers must not get a quorum of promises/],
     sign: hasWinnerSeenEmptyMajority,
     manual: 'once it has seen a majority of new or incomplete disks, even one after the other',
@@ -285,6 +298,14 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     sign: hasEmptyWinnerLedLate,
     manual: 'That rule does not apply under a leader that has no transaction yet',
     example: { seed: 141_054_787 },
+  },
+  {
+    kind: 'schedule',
+    cause: 'an empty voter wins, because the designated leader of a reconfig abstains, and its follower votes without an epoch',
+    invariants: [/^new disk: an empty server must not win after a vote/],
+    sign: isDataBehindDesignatedLeader,
+    manual: 'an empty voter can win the next election',
+    example: { seed: 141_110_342 },
   },
 ]
 

@@ -9,6 +9,8 @@ import type { Scenario } from '../scenario/scenario.ts'
 
 /** The wait of 5 s for an old address, and an election. */
 const OLD_ADDRESS_OUTAGE_MS = 6000
+/** From the end of a wait for a leader to the first commit of its successor. */
+const ELECTION_MS = 1000
 
 /** The final state of a scenario. */
 export interface ScenarioEnd extends Pick<RunContext, 'network' | 'nodes'> {
@@ -95,18 +97,23 @@ export function hasBlockedLeaderWonAgain(ensemble: ConsensusEnsemble): boolean {
   })
 }
 
-/** Just one voter has abandoned a leader with a blocked port twice. That leader has not won again, so the voter had rejoined it. */
+/**
+ * Just one voter has rejoined a leader with a blocked port, so recently that its doubled wait explains the outage. The others have no quorum
+ * without it, and that leader has not won again.
+ */
 export function hasRejoinedBlockedLeader(ensemble: ConsensusEnsemble): boolean {
-  const running = runningServersOf(ensemble)
-  return running.some(({ id, member, machine }) => {
-    if (member === null || member.leading || !ensemble.network.hasBlockedPort(machine.address)) return false
-    const voters = running.filter((other) => other.id !== id && other.committed.voters.has(other.id))
-    const backoffs = voters.map((voter) => voter.member?.lifecycle.backoff.backoffOf(id))
-    const countOf = (factor: number): number => backoffs.filter((each) => each === factor).length
-    return (
-      member.lifecycle.backoff.backoffOf(id) === 1 && countOf(4) === 1 && countOf(2) === voters.length - 1 && voters.length > 2
-    )
-  })
+  const { rejoins, world, network, settings } = ensemble
+  const sinceMs = world.nowMs - 4 * settings.config.quorum.leaderSilenceLimitMs - ELECTION_MS
+  const [rejoin, another] = rejoins.filter(({ atMs }) => atMs >= sinceMs)
+  if (rejoin === undefined || another !== undefined) return false
+  const { server, leader, epoch } = rejoin
+  const { id, member, machine, disk, committed } = leader
+  if (member === null || !network.hasBlockedPort(machine.address)) return false
+  const isWinner = Boolean(member.leading) && (member.leading?.leader.phase !== 'leading' || disk.currentEpoch !== epoch)
+  if (isWinner || member.lifecycle.backoff.backoffOf(id) > 1) return false
+  const voters = runningServersOf(ensemble).filter((other) => other !== leader && committed.voters.has(other.id))
+  const others = new Set(voters.filter((voter) => voter !== server).map((voter) => voter.id))
+  return voters.length > 2 && voters.includes(server) && !isQuorumOf(committed.membership, others)
 }
 
 /** A looking server has no election link to a winner, and has not resent its vote since it began to wait for that winner's call back. */
@@ -228,6 +235,33 @@ export function isDataBehindEmptyWinner(ensemble: ConsensusEnsemble): boolean {
 }
 
 /**
+ * A voter that cannot bind its quorum port follows an empty server. Another one with data follows that voter as the designated leader of a
+ * reconfig, so its vote has no epoch, and ranks below an empty server's.
+ */
+export function isDataBehindDesignatedLeader(ensemble: ConsensusEnsemble): boolean {
+  return ensemble.servers.some((server) => {
+    const designated = followedBy(ensemble, server)
+    if (!hasData(server) || server.member?.election.machine.outcomeNotification.peerEpoch !== -1) return false
+    const winner = designated?.member?.port.problem ? followedBy(ensemble, designated) : undefined
+    return winner !== undefined && !hasData(winner)
+  })
+}
+
+/**
+ * The old machine has the new member list, and follows a leader that has not seen the replacement finish. It had accepted that leader's
+ * epoch before it died, so it sends no new promise, at which `machine-replacement.ts` would have ended the checks.
+ */
+export function hasOldMachineKeptEpoch(ensemble: ConsensusEnsemble): boolean {
+  const { replacement } = ensemble
+  if (replacement === null) return false
+  const { old, successor, formerEpoch } = replacement
+  const leader = followedBy(ensemble, old)
+  if (!leader?.member?.leading || leader.disk.currentEpoch !== formerEpoch) return false
+  const hasNewList = old.committed.member(old.id)?.addresses[0]?.host === successor.machine.address
+  return hasNewList && replacement.recordIn(leader.member.replica.tree, old.id).zxid === 0
+}
+
+/**
  * The old machine has accepted the epoch of a winner that it follows, and the end of the replacement is not committed, or not in that
  * winner's log. Another voter has lost its disk, and is still empty, or was when it accepted that epoch.
  */
@@ -245,11 +279,11 @@ export function isReplacementUnfinished(ensemble: ConsensusEnsemble): boolean {
   })
 }
 
-/** A winner has adopted an epoch that it never established, and which a majority of the voters has accepted with empty disks. */
+/** A winner has adopted an epoch that it never established, and which a majority of the voters has accepted with empty or incomplete disks. */
 export function hasWinnerSeenEmptyMajority({ servers, ledger }: ConsensusEnsemble): boolean {
   return servers.some(({ member, committed, disk: { currentEpoch } }) => {
     if (!member?.leading || ledger.epochs.has(currentEpoch)) return false
-    return isQuorumOf(committed.membership, ledger.emptyAcceptorsOf(currentEpoch))
+    return isQuorumOf(committed.membership, ledger.emptyOrIncompleteAcceptorsOf(currentEpoch))
   })
 }
 
