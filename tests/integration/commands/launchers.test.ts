@@ -481,7 +481,7 @@ test('status reports a server as not running if nothing listens on its TLS port'
 })
 
 test.each(['start', 'start-foreground'])(
-  '%s: without a trust store, optional certificates are checked against NODE_EXTRA_CA_CERTS',
+  "%s: without a trust store, a certificate from one of the runtime's authorities gives no identity",
   async (verb) => {
     const tls = (name: string): string => fileURLToPath(new URL(`../../support/golden/tls/${name}`, import.meta.url))
     const securePort = await freePort()
@@ -494,7 +494,7 @@ test.each(['start', 'start-foreground'])(
     await using zk = await connect(`127.0.0.1:${securePort}`, {
       tls: { ca: readFileSync(tls('authority.pem')), certificate: pem, key: pem },
     })
-    expect(await zk.whoAmI()).toContainEqual(expect.objectContaining({ scheme: 'x509' }))
+    expect(await zk.whoAmI()).toEqual([{ scheme: 'ip', id: '127.0.0.1' }])
   },
 )
 
