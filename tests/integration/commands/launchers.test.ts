@@ -28,6 +28,7 @@ import { until, untilServing } from '../../support/waiting.ts'
 const INSTALLATION = makeInstallation()
 const BIN = join(INSTALLATION, 'bin')
 const FIRST_LINES = (config: string): string => `ZooKeeper JMX enabled by default\nUsing config: ${config}\n`
+const tls = (name: string): string => fileURLToPath(new URL(`../../support/golden/tls/${name}`, import.meta.url))
 /** On a busy machine processes start slowly. */
 const PATIENCE_MS = 60_000
 
@@ -483,7 +484,6 @@ test('status reports a server as not running if nothing listens on its TLS port'
 test.each(['start', 'start-foreground'])(
   "%s: without a trust store, a certificate from one of the runtime's authorities gives no identity",
   async (verb) => {
-    const tls = (name: string): string => fileURLToPath(new URL(`../../support/golden/tls/${name}`, import.meta.url))
     const securePort = await freePort()
     writeConfig(
       `secureClientPort=${securePort}\nsecureClientPortAddress=127.0.0.1\nssl.keyStore.location=${tls('server.jks')}\nssl.keyStore.password=storepass\nssl.clientAuth=want\n`,
@@ -495,6 +495,28 @@ test.each(['start', 'start-foreground'])(
       tls: { ca: readFileSync(tls('authority.pem')), certificate: pem, key: pem },
     })
     expect(await zk.whoAmI()).toEqual([{ scheme: 'ip', id: '127.0.0.1' }])
+  },
+)
+
+test.each(['start', 'start-foreground'])(
+  '%s: members without a trust store verify each other with NODE_EXTRA_CA_CERTS',
+  async (verb) => {
+    const member = async (id: number): Promise<string> => `server.${id}=127.0.0.1:${await freePort()}:${await freePort()}\n`
+    const keys = `ssl.quorum.keyStore.location=${tls('server.jks')}\nssl.quorum.keyStore.password=storepass\n`
+    writeConfig(
+      `${await member(1)}${await member(2)}initLimit=10\nsyncLimit=5\nsslQuorum=true\nssl.quorum.clientAuth=none\n${keys}`,
+    )
+    const [otherConfig, otherData] = [join(directory, 'other.cfg'), join(directory, 'other')]
+    const lines = readFileSync(config, 'utf8').replace(`clientPort=${port}`, `clientPort=${await freePort()}`)
+    writeFileSync(otherConfig, lines.replace(dataDir, otherData))
+    for (const [index, folder] of [dataDir, otherData].entries()) {
+      mkdirSync(folder)
+      writeFileSync(join(folder, 'myid'), String(index + 1))
+    }
+    const variables = { NODE_EXTRA_CA_CERTS: tls('authority.pem') }
+    launch('zkServer.sh', [verb, config], variables)
+    launch('zkServer.sh', ['start-foreground', otherConfig], variables)
+    expect(await untilServing(port)).toMatch(/^(leader|follower)$/)
   },
 )
 
