@@ -45,8 +45,6 @@ export class WatchTable {
     persistent: NOTHING,
     'persistent-recursive': NOTHING,
   }
-  /** The length of the longest path ever watched. Longer ones need no lookup, and so no hash, which is the largest cost of an event. */
-  #pathLengthMax = 0
 
   /** Watched paths, all kinds together. */
   get size(): number {
@@ -66,7 +64,6 @@ export class WatchTable {
     const kind = watchKind === 'exists' && !isMissing ? 'data' : watchKind
     if (this.#tables[kind] === NOTHING) this.#tables[kind] = new Map()
     addTo(this.#tables[kind], path, watcher)
-    this.#pathLengthMax = Math.max(this.#pathLengthMax, path.length)
   }
 
   /** Removes one callback. Returns true if it was the last of this mode on the path. */
@@ -88,7 +85,6 @@ export class WatchTable {
 
   /** The callbacks for an event. Removes the one-shot watches among them. `type` is the protocol's number. */
   take(type: number, path: string): Set<WatchFn> {
-    if (path.length > this.#pathLengthMax) return this.persistentFor(type, path)
     const found = new Set<WatchFn>()
     const { data, exists, children } = this.#tables
     if (type !== EventType.nodeChildrenChanged) {
@@ -109,7 +105,7 @@ export class WatchTable {
 
   /** Adds the callbacks of the persistent watches for an event to `found`. */
   persistentFor(type: number, path: string, found: Set<WatchFn> = new Set()): Set<WatchFn> {
-    if (path.length <= this.#pathLengthMax) collect(this.#tables.persistent.get(path), found)
+    collect(this.#tables.persistent.get(path), found)
     if (type !== EventType.nodeChildrenChanged) this.#collectRecursive(path, found)
     return found
   }
@@ -169,8 +165,8 @@ export class WatchTable {
   #collectRecursive(path: string, found: Set<WatchFn>): void {
     const recursive = this.#tables['persistent-recursive']
     if (recursive.size === 0) return
-    if (path.length <= this.#pathLengthMax) collect(recursive.get(path), found)
-    for (let slash = path.lastIndexOf('/', this.#pathLengthMax); slash > 0; slash = path.lastIndexOf('/', slash - 1)) {
+    collect(recursive.get(path), found)
+    for (let slash = path.lastIndexOf('/'); slash > 0; slash = path.lastIndexOf('/', slash - 1)) {
       collect(recursive.get(path.slice(0, slash)), found)
     }
     if (path !== '/') collect(recursive.get('/'), found)
