@@ -17,6 +17,8 @@ differences of a few percent are visible. The times are higher than those of a s
 
   --a, --b TARGET            ours (the default), ours:DIRECTORY for another built checkout, or 'cmd:PROGRAM ARGUMENTS {cfg}'
   --a-set, --b-set KEY=VALUE a line for that server's configuration
+  --a-retry-writes, --b-retry-writes
+                             that side's load is like our client with its default retryWrites, not like other clients
   --ensemble N               two ensembles of so many servers instead, and the sum of their times
   --only REGEX               the rows of npm run bench -- compare whose name matches (those of gets and sets with 64x32)
   --repeat N                 pairs per row, each with new servers (5)
@@ -28,15 +30,17 @@ const LOAD_PROCESSOR = '1'
 interface Side {
   readonly target: BenchmarkTarget
   readonly config: ExtraConfig
+  readonly loadArgv: readonly string[]
 }
 
-function sideOf(target = 'ours', line?: string): Side {
+function sideOf(target = 'ours', line?: string, retryWrites = false): Side {
   const { name, command } = parseBenchmarkTarget(target)
   const [, key, value = ''] = /^([^=]+)=(.*)$/.exec(line ?? '') ?? []
   if (line !== undefined && key === undefined) throw new UsageError(`a line of the configuration is KEY=VALUE, not ${line}`)
   return {
     target: { name, command: ['taskset', '-c', SERVER_PROCESSOR, ...command] },
     config: key === undefined ? {} : { [key]: value },
+    loadArgv: retryWrites ? ['--retry-writes'] : [],
   }
 }
 
@@ -59,6 +63,8 @@ const settings = readCommandLine(
       b: text,
       'a-set': text,
       'b-set': text,
+      'a-retry-writes': { type: 'boolean' },
+      'b-retry-writes': { type: 'boolean' },
       ensemble: text,
       only: text,
       repeat: text,
@@ -68,7 +74,10 @@ const settings = readCommandLine(
     },
   },
   ({ values }) => ({
-    sides: [sideOf(values.a, values['a-set']), sideOf(values.b, values['b-set'])],
+    sides: [
+      sideOf(values.a, values['a-set'], values['a-retry-writes']),
+      sideOf(values.b, values['b-set'], values['b-retry-writes']),
+    ],
     ensembleSize: numberOption(values, 'ensemble', 0, integerAtLeast(2)),
     rows: rowsOf(values.ensemble !== undefined, values.only),
     repeats: numberOption(values, 'repeat', 5, integerAtLeast(1)),
@@ -83,7 +92,8 @@ async function measurePair(sides: readonly Side[], row: LoadScenario, top: strin
   try {
     for (const [index, side] of sides.entries()) servers.push(await start(side, join(top, String(index))))
     const argv = [...row.argv, '--duration', String(settings.durationS), '--warmup', String(settings.warmupS)]
-    return (await Promise.all(servers.map((server) => measureLoad(server, argv)))).map((result) => {
+    const loads = servers.map((server, index) => measureLoad(server, [...argv, ...(sides[index]?.loadArgv ?? [])]))
+    return (await Promise.all(loads)).map((result) => {
       if ('failed' in result) throw new Error(`${row.name}: ${result.failed}`)
       return result.cpuUsPerOperation
     })

@@ -40,6 +40,8 @@ export interface LoadOptions extends LoadLoopOptions {
   readonly keepsNodes: boolean
   readonly isRaw: boolean
   readonly sessionTimeoutMs: number
+  /** Whether servers keep the results of writes, as they do for our client. */
+  readonly retryWrites: boolean
   readonly isQuiet: boolean
 }
 
@@ -75,6 +77,7 @@ Options:
   --raw                   for echo servers: prepare nothing, check frames only
   --stall S               fail when no reply comes for this long (30)
   --session-timeout S     the requested session timeout (30)
+  --retry-writes          servers keep the results of writes, as for our client with its default retryWrites
   --quiet                 no line on stderr`
 }
 
@@ -117,6 +120,7 @@ export function parseLoadOptions(argv: readonly string[]): LoadOptions {
     isRaw,
     stallMs: numberOption(values, 'stall', 30, numberAtLeast(0.01)) * 1000,
     sessionTimeoutMs: numberOption(values, 'session-timeout', 30, numberAtLeast(1)) * 1000,
+    retryWrites: values['retry-writes'] === true,
     isQuiet: values['quiet'] === true,
   }
 }
@@ -147,6 +151,7 @@ function parse(argv: readonly string[]): { values: Record<string, string | boole
         raw: flag,
         stall: text,
         'session-timeout': text,
+        'retry-writes': flag,
         quiet: flag,
       },
     })

@@ -38,7 +38,7 @@ export async function runLoad(options: LoadOptions, transport: Transport): Promi
     return report(options, null, await churn.run(), null)
   }
   const control = new ControlSession(transport, options.sessionTimeoutMs)
-  const group = new SessionGroup(transport, options.sessionTimeoutMs)
+  const group = new SessionGroup(transport, options)
   const keepAlive = setInterval(() => control.ping(), options.sessionTimeoutMs / 4)
   try {
     await control.open()
@@ -102,7 +102,7 @@ async function letOthersCatchUp(options: LoadOptions, setting: WorkloadParameter
 
 /** Runs a `--raw` load, which skips setup and final checks because an echo server has no nodes. */
 async function runRaw(options: LoadOptions, transport: Transport): Promise<LoadLoopResult> {
-  const group = new SessionGroup(transport, options.sessionTimeoutMs)
+  const group = new SessionGroup(transport, options)
   try {
     await group.open(options.connections)
     return await new LoadLoop(group.sessions, makeWorkload(options, settingOf(options)), planOf(options)).run()

@@ -1,3 +1,5 @@
+import { KEPT_XID_MIN } from '@tskeeper/protocol'
+import type { LoadOptions } from './load-options.ts'
 import type { ReplyFrame } from './reply-frame.ts'
 import { Session, type SessionHandler } from './session.ts'
 import type { Transport } from './transport.ts'
@@ -10,6 +12,7 @@ export class SessionGroup implements SessionHandler {
   readonly sessions: Session[] = []
   private readonly transport: Transport
   private readonly sessionTimeoutMs: number
+  private readonly firstXid: number
   private waiting = 0
   private resolve: () => void = () => {}
   private reject: (error: Error) => void = () => {}
@@ -18,9 +21,10 @@ export class SessionGroup implements SessionHandler {
   private keepAlive: NodeJS.Timeout | null = null
   private nextXidAtTick: number[] = []
 
-  constructor(transport: Transport, sessionTimeoutMs: number) {
+  constructor(transport: Transport, { sessionTimeoutMs, retryWrites }: LoadOptions) {
     this.transport = transport
     this.sessionTimeoutMs = sessionTimeoutMs
+    this.firstXid = retryWrites ? KEPT_XID_MIN : 1
   }
 
   /** Opens `count` sessions, some of them at a time. They are idle until they get another handler. */
@@ -84,7 +88,8 @@ export class SessionGroup implements SessionHandler {
   private openMore(): void {
     while (this.opening < OPENING_MAX && this.sessions.length < this.openTarget) {
       this.opening += 1
-      this.sessions.push(new Session(this.transport, this.sessions.length, this.sessionTimeoutMs, this))
+      const index = this.sessions.length
+      this.sessions.push(new Session(this.transport, index, this.sessionTimeoutMs, this, index, null, this.firstXid))
     }
   }
 

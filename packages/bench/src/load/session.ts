@@ -46,7 +46,7 @@ export class Session implements ChannelReceiver {
   sessionId = 0n
   timeoutMs = 0
   /** The xid of the next request. */
-  nextXid = 1
+  nextXid: number
   private readonly channel: Channel
   private readonly reply: ReplyFrame
   private spare = new OutputBuffer()
@@ -54,7 +54,7 @@ export class Session implements ChannelReceiver {
   private isReady = false
   private isClosing = false
   private isClosed = false
-  private expectedXid = 1
+  private expectedXid: number
   private pingsOutstanding = 0
   private lastZxid: number
   private password: Buffer = Buffer.alloc(PASSWORD_BYTES)
@@ -71,8 +71,11 @@ export class Session implements ChannelReceiver {
     handler: SessionHandler,
     server: number = Math.max(index, 0),
     ticket: SessionResumeState | null = null,
+    firstXid = 1,
   ) {
     this.index = index
+    this.nextXid = firstXid
+    this.expectedXid = firstXid
     this.handler = handler
     this.reply = new ReplyFrame(index)
     this.onWritten = () => {

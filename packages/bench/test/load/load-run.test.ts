@@ -1,6 +1,7 @@
 // Tests the generator against an in-memory server. With correct replies a run must pass, however the bytes are split. A single
 // wrong reply must fail the run.
 
+import { isKeptXid, Op } from '@tskeeper/protocol'
 import { describe, expect, test } from 'vitest'
 import { type LoadOptions, parseLoadOptions } from '../../src/load/load-options.ts'
 import { formatLoadReport, type LoadReport, runLoad } from '../../src/load/load-run.ts'
@@ -58,6 +59,19 @@ describe('against a correct server', () => {
   test.each([1, 3, 7, 61])('replies cut into pieces of %i bytes are put together', async (chunkBytes) => {
     const report = await run({ chunkBytes }, '--workload', 'mix', '--connections', '2', '--window', '8', '--read-share', '0.5')
     expect(report.outcome.verifiedReplies).toBe(200)
+  })
+
+  test.each([
+    [[], 0],
+    [['--retry-writes'], 200],
+  ])('with %j, servers keep the results of %i sets', async (argv, expected) => {
+    let kept = 0
+    const count = ({ type, xid, frame }: FakeReply): Buffer[] => {
+      if (type === Op.setData && isKeptXid(xid)) kept++
+      return [frame]
+    }
+    await run({ cheat: count }, '--workload', 'set', '--connections', '3', '--window', '4', ...argv)
+    expect(kept).toBe(expected)
   })
 
   test('sessions are spread over the servers, and none reads from a server that has not caught up', async () => {
