@@ -89,9 +89,11 @@ export class WriteOutcomes {
   /** Notes whose outcomes are lost with this page. All other sessions can still learn that a write was not applied. */
   private drop(page: RecentChangesPage): void {
     const { recent, sessions } = this.database
-    const { view } = page.records
+    const { view, position } = page.records
     recent.outcomesAfter = Math.max(recent.outcomesAfter, page.lastZxid)
-    eachOutcome(page, (at) => {
+    eachOutcome(page, (at, next) => {
+      // Only a session's last outcome counts, and lookups by bigint are slow enough to show in the rate of pipelined writes.
+      if (next < position && isSameSession(view, at, next)) return
       const sessionId = view.getBigInt64(at + OutcomeField.SESSION)
       if (sessions.has(sessionId)) recent.droppedOutcomes.set(sessionId, view.getFloat64(at + OutcomeField.ZXID))
     })
@@ -126,6 +128,12 @@ function eachOutcome(page: RecentChangesPage, visit: (at: number, end: number) =
     end = at + view.getInt32(at + OutcomeField.LENGTH)
     visit(at, end)
   }
+}
+
+function isSameSession(view: DataView, one: number, other: number): boolean {
+  const a = one + OutcomeField.SESSION
+  const b = other + OutcomeField.SESSION
+  return view.getInt32(a + 4) === view.getInt32(b + 4) && view.getInt32(a) === view.getInt32(b)
 }
 
 function keepAcl(page: RecentChangesPage, id: number, list: AclList): void {

@@ -184,6 +184,21 @@ test.each([2, 16])('when %i pages overflow, an answer is complete exactly if it 
   }
 })
 
+test.each([1, 2, 3, 7, 20])('runs of %i writes of a session leave a gap up to its last dropped outcome', (length) => {
+  const { bench, database, run, ask } = stage(2)
+  const sessions = [1n, 2n, (1n << 32n) + 2n]
+  bench.run(bench.createSession((1n << 32n) + 2n))
+  const path = `/${'x'.repeat(16_000)}`
+  const writes = Array.from({ length: 100 }, (_, index) => {
+    const session = sessions[Math.floor(index / length) % sessions.length] as bigint
+    const since = database.lastZxid
+    return { session, since, xid: run(bench.create(path, '', CreateMode.persistentSequential, session)) }
+  })
+  const answers = writes.map(({ session, since }) => ask(since, { session }))
+  expect(answers[0]?.isComplete).toBe(false)
+  expect(answers.map((answer) => answer?.isComplete)).toEqual(writes.map(({ xid }, index) => answers[index]?.xids[0] === xid))
+})
+
 test("another session's dropped outcomes are no gap, but those from a session's local time are", () => {
   const { bench, database, run, ask, crowd } = stage(2)
   const since = database.lastZxid
