@@ -75,12 +75,18 @@ test.each<[reason: string, lines: string[], hasRunElsewhere?: boolean]>([
   expect(readdirSync(directory, { recursive: true })).toEqual(before)
 })
 
-test('a unified port needs no trust store, because it admits clients without a certificate anyway', async () => {
+test('a unified port needs no trust store, because it admits clients without a certificate, but doctor warns', async () => {
   const directory = createServerDirectory()
   onTestFinished(() => removeServerDirectory(directory))
   const lines = ['dataDir=./data', `clientPort=${await freePort()}`, 'clientPortAddress=127.0.0.1', 'admin.enableServer=false']
   writeFileSync(join(directory, 'zoo.cfg'), [...lines, ...UNIFIED].join('\n'))
   await expect(start(join(directory, 'zoo.cfg'), directory)).resolves.toBeUndefined()
+
+  const environment = new FakeEnvironment({}, directory)
+  await runCommand(['doctor', '--json', '--config', join(directory, 'zoo.cfg')], environment)
+  expect(JSON.parse(environment.stdout).findings).toContainEqual(
+    expect.objectContaining({ severity: 'warning', problem: expect.stringContaining('no client gets an x509 identity') }),
+  )
 })
 
 test.runIf(isPosix)('a start through a link to the file finds the record of its data', async () => {

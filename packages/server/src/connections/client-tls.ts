@@ -9,6 +9,7 @@ import type { HandshakeGate, SecureNetwork } from '../runtime/tls.ts'
 import { CertificateExpiryMonitor } from '../security/tls/certificate-expiry-monitor.ts'
 import { CertificateReloader } from '../security/tls/certificate-reloader.ts'
 import { loadListenerTlsOptions, openSecureNetwork, type TlsPurpose } from '../security/tls/tls-network-setup.ts'
+import { withoutPublicAuthorities } from '../security/tls/trust-store-check.ts'
 import type { SecurityMetrics, ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { ClientListener } from './listener/client-listener.ts'
 
@@ -57,19 +58,6 @@ export class ClientTls {
     this.renewal.stop()
     this.watch.stop()
   }
-}
-
-/**
- * Asks for no certificate without a trust store, because one from any public authority would give its holder an identity. Where
- * certificates are required, `checkTrustStores` has refused the start instead.
- */
-function withoutPublicAuthorities(settings: ClientTlsSettings, logger: Logger): ClientTlsSettings {
-  const { trustStore, clientCertificate } = settings
-  if (trustStore.path !== null || clientCertificate === 'none') return settings
-  logger.warn(
-    `${trustStore.key}.location is not set, so no client gets an x509 identity: set it to a file with the authorities that you trust, or set ssl.clientAuth=none`,
-  )
-  return { ...settings, clientCertificate: 'none' }
 }
 
 /** Throws a `StartupError` if the keys or certificates are invalid. */

@@ -27,7 +27,7 @@ import { startSaslIfConfigured, whyClientSaslUnavailable } from '../security/sas
 import { CertificateExpiryMonitor, type CertificateUse } from '../security/tls/certificate-expiry-monitor.ts'
 import { loadTlsOptions } from '../security/tls/key-material.ts'
 import { openSecureNetwork } from '../security/tls/tls-network-setup.ts'
-import { checkTrustStores } from '../security/tls/trust-store-check.ts'
+import { checkTrustStores, withoutPublicAuthorities } from '../security/tls/trust-store-check.ts'
 import { SecurityMetrics } from '../telemetry/metrics/server-metrics.ts'
 
 /** Returns the errors of the checks that have failed. */
@@ -46,7 +46,10 @@ export async function logStartWarnings(
   return errorsOf([
     () => checkAuthentication(config, logger),
     () => (config.isDistributed ? localMember(config) : checkForMisplacedData({ disk: runtime.disk, directories, logger })),
-    () => checkTrustStores(config),
+    () => {
+      checkTrustStores(config)
+      if (hasClientTls(config)) withoutPublicAuthorities(config.clientTls, logger)
+    },
     ...tlsChecks(config, runtime, logger),
   ])
 }

@@ -285,7 +285,7 @@ function tlsTwin(prefix: 'ssl.' | 'ssl.quorum.', who: string): ConfigEntry[] {
   const isForPeers = prefix === 'ssl.quorum.'
   const common = { status: isForPeers ? 'ensemble' : 'effective', property: true } as const
   return [
-    ...stores(prefix, who, common, "the runtime's own list"),
+    ...stores(prefix, who, common, "the runtime's own list, only for outgoing connections"),
     ...store(
       `${prefix}client.keyStore`,
       `the private key and the certificate chain that ${isForPeers ? 'this server presents when it connects to a peer' : '`zkServer.sh status` presents'}`,

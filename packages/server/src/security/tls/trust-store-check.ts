@@ -1,8 +1,9 @@
 // Without a trust store a listener trusts the runtime's list of public authorities, from which anybody can get a certificate.
 
+import type { Logger } from '@tskeeper/protocol/basics'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { hasClientTls, type ServerConfig } from '../../config/server-config.ts'
-import type { TlsSettings } from '../../config/tls-settings.ts'
+import type { ClientTlsSettings, TlsSettings } from '../../config/tls-settings.ts'
 
 const EXIT_BAD_CONFIG = 2
 
@@ -34,4 +35,17 @@ export function checkTrustStores(config: ServerConfig): void {
       EXIT_BAD_CONFIG,
     )
   }
+}
+
+/**
+ * Asks for no certificate without a trust store, because one from any public authority would give its holder an identity. Where
+ * certificates are required, `checkTrustStores` has refused the start instead.
+ */
+export function withoutPublicAuthorities(settings: ClientTlsSettings, logger: Logger): ClientTlsSettings {
+  const { trustStore, clientCertificate } = settings
+  if (trustStore.path !== null || clientCertificate === 'none') return settings
+  logger.warn(
+    `${trustStore.key}.location is not set, so no client gets an x509 identity: set it to a file with the authorities that you trust, or set ssl.clientAuth=none`,
+  )
+  return { ...settings, clientCertificate: 'none' }
 }
