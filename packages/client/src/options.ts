@@ -40,8 +40,8 @@ export interface ClientOptions {
   /** The SASL mechanism that authenticates each new connection, such as `digestMd5('bob', 'secret')` or `kerberos()`. */
   readonly sasl?: SaslMechanism
   /**
-   * Retry policy of operations that do not set their own. `retries.none` by default. No policy repeats a read after a later write
-   * of the session that may change its result.
+   * Retry policy of operations that do not set their own. `retries.none` by default. No policy repeats a read once the client has
+   * since sent or retried a write that may change its result. Writes that a policy repeats do not keep their place among the calls.
    */
   readonly retry?: RetryPolicy
   /** Maximum request size in bytes. Set it to the servers' `jute.maxbuffer`. 1,048,575 by default. */
