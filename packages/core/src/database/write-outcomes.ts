@@ -7,12 +7,15 @@
 
 import { ByteWriter, ErrorCode, isKeptXid, Op, OUTCOMES_END_ALLOWING_PROBES, txnCxid } from '@tskeeper/protocol/server'
 import type { AclList } from '../acl/acl-table.ts'
-import { writeSlice } from '../lib/byte-area.ts'
+import { copyInt64, writeSlice } from '../lib/byte-area.ts'
+import { STAT_BYTES } from '../nodes/node-fields.ts'
 import type { DatabaseState } from './database-state.ts'
 import { CHANGE_PAGE_BYTES, PageRing, type RecentChangesPage } from './recent-changes-page.ts'
 
 const OutcomeField = { LENGTH: 0, ZXID: 4, SESSION: 12, XID: 20, CODE: 24, ACL_COUNT: 28, ACL_IDS: 32 } as const
 
+/** The Stat may be followed by a request for a pin. */
+const SET_OUTCOME_BYTES_MAX = OutcomeField.ACL_IDS + 4 + STAT_BYTES + 4
 /** A query searches at most this many pages, so that it cannot keep the server busy. */
 const PAGES_PER_REPLY = 16
 /** The space for outcomes, relative to the change buffer. By default it holds 40,000 results of `set`. */
@@ -47,43 +50,59 @@ export class WriteOutcomes {
 
   /** Records the result of the transaction at `start`, which has just been applied. */
   record(view: DataView, start: number): void {
-    const { database, body, parentAcls } = this
+    const { database, parentAcls } = this
     const { recent, multi, type } = database
-    // A multi reports its errors in the body. A create2 may be logged as a create, so every create gets a Stat.
-    const code = type === Op.multi ? ErrorCode.OK : database.code
-    body.reset()
-    if (code === ErrorCode.OK) database.writeResult(type === Op.create ? Op.create2 : type, body)
+    if (type === Op.setData && database.code === ErrorCode.OK) this.appendSet(view, start)
     // Record nothing for SESSIONMOVED, so that the client resends the write. It came through the old server and was not executed.
-    if (database.code !== ErrorCode.SESSION_MOVED) this.append(view, start, code)
+    else if (database.code !== ErrorCode.SESSION_MOVED) this.append(view, start)
     if (multi.results === this.multiResults) multi.results = null
     recent.parentAcls = null
     if (parentAcls.size > 0) parentAcls.clear()
   }
 
-  private append(txn: DataView, start: number, code: number): void {
+  /** The reply to the most frequent write has a bound, so it goes straight into the page. */
+  private appendSet(txn: DataView, start: number): void {
+    const out = this.pageWithHeader(txn, start, ErrorCode.OK, SET_OUTCOME_BYTES_MAX, 0).records
+    const lengthAt = out.position
+    const at = lengthAt - OutcomeField.ACL_IDS
+    out.position += 4
+    this.database.writeResult(Op.setData, out)
+    out.view.setInt32(at + OutcomeField.LENGTH, out.position - at)
+    out.view.setInt32(lengthAt, out.position - lengthAt - 4)
+  }
+
+  private append(txn: DataView, start: number): void {
     const { database, body, parentAcls } = this
-    const fullSize = OutcomeField.ACL_IDS + 4 * parentAcls.size + 4 + body.position
-    const hasBody = fullSize <= CHANGE_PAGE_BYTES
-    const size = hasBody ? fullSize : OutcomeField.ACL_IDS + 4
-    const page = this.ring.pageWithSpace(size)
-    const out = page.records
-    const { view, position: at } = out
-    view.setInt32(at + OutcomeField.LENGTH, size)
-    view.setFloat64(at + OutcomeField.ZXID, database.appliedZxid)
-    view.setInt32(at + OutcomeField.SESSION, txn.getInt32(start))
-    view.setInt32(at + OutcomeField.SESSION + 4, txn.getInt32(start + 4))
-    view.setInt32(at + OutcomeField.XID, txnCxid(txn, start))
-    view.setInt32(at + OutcomeField.CODE, code)
-    view.setInt32(at + OutcomeField.ACL_COUNT, hasBody ? parentAcls.size : 0)
-    out.position = at + OutcomeField.ACL_IDS
-    if (database.appliedZxid > page.lastZxid) page.lastZxid = database.appliedZxid
-    if (!hasBody) {
-      out.writeInt(-1)
+    const { type } = database
+    // A multi reports its errors in the body. A create2 may be logged as a create, so every create gets a Stat.
+    const code = type === Op.multi ? ErrorCode.OK : database.code
+    body.reset()
+    if (code === ErrorCode.OK) database.writeResult(type === Op.create ? Op.create2 : type, body)
+    const size = OutcomeField.ACL_IDS + 4 * parentAcls.size + 4 + body.position
+    if (size > CHANGE_PAGE_BYTES) {
+      this.pageWithHeader(txn, start, code, OutcomeField.ACL_IDS + 4, 0).records.writeInt(-1)
       return
     }
+    const page = this.pageWithHeader(txn, start, code, size, parentAcls.size)
     if (parentAcls.size > 0) for (const [id, list] of parentAcls) keepAcl(page, id, list)
-    out.writeInt(body.position)
-    writeSlice(out, body, 0, body.position)
+    page.records.writeInt(body.position)
+    writeSlice(page.records, body, 0, body.position)
+  }
+
+  /** Starts a record of `size` bytes, up to its ACL ids. */
+  private pageWithHeader(txn: DataView, start: number, code: number, size: number, aclCount: number): RecentChangesPage {
+    const { appliedZxid } = this.database
+    const page = this.ring.pageWithSpace(size)
+    const { view, position: at } = page.records
+    view.setInt32(at + OutcomeField.LENGTH, size)
+    view.setFloat64(at + OutcomeField.ZXID, appliedZxid)
+    copyInt64(txn, start, view, at + OutcomeField.SESSION)
+    view.setInt32(at + OutcomeField.XID, txnCxid(txn, start))
+    view.setInt32(at + OutcomeField.CODE, code)
+    view.setInt32(at + OutcomeField.ACL_COUNT, aclCount)
+    page.records.position = at + OutcomeField.ACL_IDS
+    if (appliedZxid > page.lastZxid) page.lastZxid = appliedZxid
+    return page
   }
 
   /** Notes whose outcomes are lost with this page. All other sessions can still learn that a write was not applied. */
