@@ -57,16 +57,23 @@ function documentedLayers(): [name: string, layers: string[]][] {
 }
 
 test('ARCHITECTURE.md has the folder tables of the layered packages', () => {
-  expect(documentedLayers().map(([name]) => name)).toEqual(['cli', 'server', 'storage', 'core'])
+  expect(documentedLayers().map(([name]) => name)).toEqual(['cli', 'recipes', 'client', 'server', 'storage', 'core'])
 })
 
-function upwardImports(imports: readonly Import[], layers: readonly string[]): string[] {
-  // The files outside any folder are above all folders.
+/** In these packages, the files outside the folders are shared, except for those listed, which are above all folders. */
+const TOP_FILES: Readonly<Record<string, readonly string[]>> = {
+  client: ['index.ts', 'portable.ts', 'zookeeper.ts', 'install-recipe-hooks.ts'],
+  recipes: ['index.ts'],
+}
+
+/** Without `topFiles`, all files outside the folders are above them. */
+function upwardImports(imports: readonly Import[], layers: readonly string[], topFiles?: readonly string[]): string[] {
   const order = ['.', ...layers]
   const layerOf = (file: string): number => order.indexOf(file.includes('/') ? file.slice(0, file.indexOf('/')) : '.')
   return imports
     .filter(({ specifier }) => specifier.startsWith('.'))
     .map(({ file, specifier }) => ({ file, imported: posix.join(file, '..', specifier) }))
+    .filter(({ imported }) => imported.includes('/') || (topFiles?.includes(imported) ?? true))
     .filter(({ file, imported }) => layerOf(imported) < layerOf(file))
     .map(({ file, imported }) => `${file} imports ${imported}`)
 }
@@ -75,7 +82,7 @@ test.each(documentedLayers())('each folder of %s imports only from the folders b
   const sources = fileURLToPath(new URL(`../../packages/${name}/src/`, import.meta.url))
   const folders = readdirSync(sources, { withFileTypes: true }).filter((entry) => entry.isDirectory())
   expect(folders.map((entry) => entry.name).sort()).toEqual([...layers].sort())
-  expect(upwardImports(importsBelow(sources), layers)).toEqual([])
+  expect(upwardImports(importsBelow(sources), layers, TOP_FILES[name])).toEqual([])
 })
 
 test('an import from a higher folder is noticed, and one from a file above all folders', () => {
@@ -87,6 +94,8 @@ test('an import from a higher folder is noticed, and one from a file above all f
     { file: 'index.ts', specifier: './tree/a.ts' },
   ]
   expect(upwardImports(imports, ['txn', 'tree'])).toEqual(['tree/a.ts imports txn/b.ts', 'tree/a.ts imports index.ts'])
+  expect(upwardImports(imports, ['txn', 'tree'], ['index.ts'])).toHaveLength(2)
+  expect(upwardImports(imports, ['txn', 'tree'], [])).toEqual(['tree/a.ts imports txn/b.ts'])
 })
 
 test("an ensemble member's folders share code only through sync/ and link/", () => {

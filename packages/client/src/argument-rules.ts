@@ -15,7 +15,7 @@ import {
   signal,
   version,
 } from './argument-checks.ts'
-import { CREATE_FLAGS } from './operations/arguments.ts'
+import { CREATE_FLAGS } from './argument-values.ts'
 import type * as Options from './options.ts'
 import type { ConnectOptions } from './session/until-connected.ts'
 import type { TlsOptions } from './transport/tls-options.ts'

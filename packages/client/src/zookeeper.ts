@@ -2,9 +2,21 @@ import { type Acl, ReservedPath } from '@tskeeper/protocol'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { checkArguments, checkMethods } from './argument-checks.ts'
 import { CLIENT_METHOD_RULES, CLIENT_OPTION_RULES, CONNECT_RULES, CONSTRUCTOR_RULES } from './argument-rules.ts'
+import { aclOrDefault, badArgumentsError, checkPath, dataBytes, isSequentialCreateMode } from './argument-values.ts'
 import { callerRethrower, expectingErrors } from './caller-stack.ts'
+import { commitDeletingPinChildren, deleteIncludingPinChild } from './calls/container-pins.ts'
+import { addCreatedParentsToError, attemptCreate, prepareCreateRequest } from './calls/create.ts'
+import { deleteSubtree } from './calls/delete-tree.ts'
+import { PersistentWatches, removeAllWatches } from './calls/persistent-watches.ts'
+import { pinningSetData } from './calls/pinning-writes.ts'
+import { ProtectedCreate } from './calls/protected-create.ts'
+import { overwriteGuard, setOrCreate } from './calls/put.ts'
+import { Requester } from './calls/requester.ts'
+import { CallLimits, type RetryContext } from './calls/retry-loop.ts'
 import { Chroot } from './chroot.ts'
 import { parseConnectString } from './connect-string.ts'
+import { type RequestOptions, WRITE_GUARD_OPTION } from './connection/request.ts'
+import { resolveSessionSettings } from './connection/session-settings.ts'
 import type { DataInput } from './data-encoding.ts'
 import { isZooKeeperError } from './errors.ts'
 import { installRecipeHooks } from './install-recipe-hooks.ts'
@@ -12,15 +24,8 @@ import { createChildrenSubject, createDataSubject } from './observe/observed-nod
 import { ObservedTree } from './observe/observed-tree.ts'
 import { Observer } from './observe/observer.ts'
 import { Stream, watchStream } from './observe/stream.ts'
-import { aclOrDefault, badArgumentsError, checkPath, dataBytes, isSequentialCreateMode } from './operations/arguments.ts'
-import { commitDeletingPinChildren, deleteIncludingPinChild } from './operations/container-pins.ts'
-import { addCreatedParentsToError, attemptCreate, prepareCreateRequest } from './operations/create.ts'
-import { deleteSubtree } from './operations/delete-tree.ts'
 import { multiRead } from './operations/multi-operations.ts'
-import { pinningSetData } from './operations/pinning-writes.ts'
 import { prepareMultiOps, prepareMultiReadOps } from './operations/prepare-multi.ts'
-import { ProtectedCreate } from './operations/protected-create.ts'
-import { overwriteGuard, setOrCreate } from './operations/put.ts'
 import {
   exists,
   getAcl,
@@ -36,8 +41,6 @@ import {
   sync,
   whoAmI,
 } from './operations/read-operations.ts'
-import { Requester } from './operations/requester.ts'
-import { CallLimits, type RetryContext } from './operations/retry-loop.ts'
 import { reconfig, setAcl } from './operations/write-operations.ts'
 import type {
   AuthCredentials,
@@ -69,15 +72,12 @@ import type {
 } from './results.ts'
 import { platformRuntime } from './runtime/default-runtime.ts'
 import type { ClientRuntime } from './runtime/runtime.ts'
-import { type RequestOptions, WRITE_GUARD_OPTION } from './session/request.ts'
 import { Session } from './session/session.ts'
-import { resolveSessionSettings } from './session/session-settings.ts'
 import { type ConnectOptions, untilConnected } from './session/until-connected.ts'
 import type { Stat } from './stat.ts'
 import { type ClientState, isFinalState, type StateChange } from './state.ts'
 import { TransactionBuilder } from './transaction.ts'
 import { pathMapperFor } from './watch/event-path-mapper.ts'
-import { PersistentWatches, removeAllWatches } from './watch/persistent-watches.ts'
 import type { PersistentWatchMode, WatchEvent, WatchFn, WatchHandle, WatchKind } from './watch/watch-event.ts'
 
 /**

@@ -76,3 +76,8 @@ export function parseAcl(text: string): Acl | null {
   if (first === last) return null
   return { perms: parsePerms(text.slice(last + 1)).perms, scheme: text.slice(0, first), id: text.slice(first + 1, last) }
 }
+
+/** Whether the server has masked the password hash, as it does for users without the admin permission. */
+export function hasMaskedPasswordHash({ scheme, id }: Acl): boolean {
+  return scheme === 'digest' && id.endsWith(':x')
+}

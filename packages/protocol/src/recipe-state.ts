@@ -405,9 +405,9 @@ export class RecipeStateReader {
   }
 
   private async scheduleOf(lock: string): Promise<Pick<LineState, 'schedule'>> {
-    const record = nameOf(lock) === 'lock' ? await this.facts(childPath(parentPath(lock), 'record')) : null
-    const next = /^\{"timeMs":\d+,"nextMs":(\d{1,15}|null)[,}]/.exec(record?.text ?? '')?.[1]
-    return next === undefined ? {} : { schedule: { nextMs: next === 'null' ? null : Number(next) } }
+    const record = nameOf(lock) === 'lock' ? await this.facts(childPath(parentPath(lock), layouts.SCHEDULE_RECORD_NODE)) : null
+    const parsed = layouts.recogniseScheduleRecord(record?.text ?? '')
+    return parsed === null ? {} : { schedule: { nextMs: parsed.nextMs } }
   }
 
   private async semaphoreAt(path: string, names: readonly string[]): Promise<LineState | null> {

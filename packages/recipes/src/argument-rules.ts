@@ -2,16 +2,13 @@
 //
 // Rules convert values whose meaning is certain, such as a number as a member's id.
 
-import { internalChecks as checks, type ZooKeeper } from '@tskeeper/client'
+import type { ZooKeeper } from '@tskeeper/client'
+import { checks } from './client-internals.ts'
 import type { AccessOptions } from './nodes/acl-options.ts'
 import type { WaitOptions } from './session/cancellation.ts'
 import type { LayoutOptions } from './wait-queue/node-name-layout.ts'
 
-export { checks }
 export const rules: typeof checks.rules = checks.rules
-export const expectingErrors: typeof checks.expectingErrors = checks.expectingErrors
-/** The description of the recipes' nodes, which `tskeeper locks` and the console share. */
-export const layouts: typeof checks.layouts = checks.layouts
 export type Rule = checks.rules.Rule
 export type OptionRuleTable<T> = checks.rules.OptionRules<T>
 type Signature = checks.rules.Signature
@@ -198,6 +195,3 @@ export const SIGNAL_ITERATOR_SIGNATURE: Throwing = { throws: { signal: { check: 
 export const OPTIONS_ITERATOR_SIGNATURE: Throwing = {
   throws: { options: { check: (value, warn) => ({ signal: signalOf(value, warn) }) } },
 }
-
-/** Returns the client's logger, guarded against exceptions. Recipes must log only through it. */
-export const loggerOf: typeof checks.loggerOf = checks.loggerOf

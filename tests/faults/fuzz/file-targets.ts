@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import type { SeededRandom } from '@tskeeper/protocol/basics'
 import { ShellError } from '../../../packages/cli/src/command/shell-error.ts'
-import { recordFromJson, recordToJson } from '../../../packages/cli/src/subtree/node-record.ts'
+import { recordFromJson, recordLine } from '../../../packages/cli/src/subtree/node-record.ts'
 import { shownText } from '../../../packages/history/src/data-preview.ts'
 import type { JournalEvent } from '../../../packages/history/src/journal-event.ts'
 import { readJournals } from '../../../packages/history/src/journal-reader.ts'
@@ -72,7 +72,6 @@ export async function fuzzImport(random: SeededRandom): Promise<boolean> {
     throw error
   }
   // An export has no unknown fields.
-  for (const { doubtfulField: _, ...record } of records)
-    assert.deepEqual(recordFromJson(JSON.stringify(recordToJson(record))), record)
+  for (const { doubtfulField: _, ...record } of records) assert.deepEqual(recordFromJson(recordLine(record)), record)
   return true
 }

@@ -1,11 +1,18 @@
 // Chooses the ACL of the nodes of `tskeeper lock`, so that they are no more open than the node above them.
 
 import { type Acl, type ClientOptions, isZooKeeperError, type OperationOptions, type ZooKeeper } from '@tskeeper/client'
-import { childPath, formatAcl, isOpenAcl, Perm, parentPath, withoutTemporaryEntries } from '@tskeeper/protocol'
+import {
+  childPath,
+  formatAcl,
+  hasMaskedPasswordHash,
+  isOpenAcl,
+  Perm,
+  parentPath,
+  withoutTemporaryEntries,
+} from '@tskeeper/protocol'
 import { hexText, shellQuote, shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
 import { ignoreErrorCodes } from '../subtree/tree-walk.ts'
-import { hasMaskedPasswordHash } from '../text/acl-text.ts'
 
 /**
  * Returns the ACL of `path`, which is the lock's path or its nearest existing ancestor. Without the admin permission there, the

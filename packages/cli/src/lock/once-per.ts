@@ -6,6 +6,7 @@
 import { type Acl, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import { childPath } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
+import { parseScheduleRecord, SCHEDULE_RECORD_NODE, scheduleRecordText } from '@tskeeper/protocol/layouts'
 import type { Lease } from '@tskeeper/recipes'
 import { CommandError } from '../command/command-error.ts'
 import { ignoreErrorCodes } from '../subtree/tree-walk.ts'
@@ -56,7 +57,7 @@ export class RunRecord {
 
   constructor(client: ZooKeeper, lockPath: string) {
     this.client = client
-    this.path = childPath(lockPath, 'record')
+    this.path = childPath(lockPath, SCHEDULE_RECORD_NODE)
   }
 
   /** Records a run at `nowMs` and returns null, unless it is too early. Then it returns the last run. */
@@ -66,7 +67,7 @@ export class RunRecord {
     { lease, signal, ...access }: { readonly lease: Lease; readonly signal: AbortSignal; readonly acl?: readonly Acl[] },
   ): Promise<Run | null> {
     const { client, path } = this
-    const text = JSON.stringify({ timeMs: nowMs, nextMs: periodAt(nowMs, lengthMs).endMs } satisfies Run)
+    const text = scheduleRecordText({ timeMs: nowMs, nextMs: periodAt(nowMs, lengthMs).endMs })
     for (;;) {
       try {
         const node = await client.get(path, { linearizable: true, signal }).catch(ignoreErrorCodes('NO_NODE'))
@@ -105,17 +106,8 @@ export class RunRecord {
   }
 
   private parse(text: string): Run {
-    try {
-      const { timeMs, nextMs } = JSON.parse(text)
-      // A schedule that has ended records no next time.
-      if (isTime(timeMs)) return { timeMs, nextMs: isTime(nextMs) ? nextMs : timeMs }
-    } catch {
-      // Reported below, like JSON without a time.
-    }
+    const record = parseScheduleRecord(text)
+    if (record !== null) return { timeMs: record.timeMs, nextMs: record.nextMs ?? record.timeMs }
     throw new CommandError(`${shownText(this.path)} is not the record of a scheduled job: delete it, or use another path`)
   }
-}
-
-function isTime(value: unknown): value is number {
-  return typeof value === 'number' && Number.isInteger(value) && !Number.isNaN(new Date(value).getTime())
 }

@@ -5,7 +5,7 @@
 // jobs, and knows what to do at quotas and with masked ACLs.
 
 import { isZooKeeperError, type TransactionOperation, type ZooKeeper } from '@tskeeper/client'
-import { withoutTemporaryEntries } from '@tskeeper/protocol'
+import { hasMaskedPasswordHash, withoutTemporaryEntries } from '@tskeeper/protocol'
 import {
   CLAIMS_DIRECTORY,
   compareEntries,
@@ -19,7 +19,6 @@ import {
 } from '@tskeeper/protocol/layouts'
 import { inheritedAcl } from '../subtree/inherited-acl.ts'
 import { ignoreErrorCodes } from '../subtree/tree-walk.ts'
-import { hasMaskedPasswordHash } from '../text/acl-text.ts'
 
 /** How many jobs are read at once. Each can have a megabyte of data. */
 const PAGE_JOBS = 128

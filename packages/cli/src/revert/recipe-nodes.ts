@@ -61,7 +61,7 @@ export function findRecipeNodes(
     const isDirectory = QUEUE_DIRECTORIES.includes(name) && isContainer && !holders.has(path)
     if (job !== null) queues.add(job.queue)
     else if (name === PAUSE_NODE || name === LIMITS_NODE || (isDirectory && !shared.has(parent))) queues.add(parent)
-    else if (name === 'record' && hasNumber(path, 'schedule')) schedules.add(parent)
+    else if (name === layouts.SCHEDULE_RECORD_NODE && hasNumber(path, 'schedule')) schedules.add(parent)
     else if (WRITER_MARKER.test(name)) counters.add(parent)
   }
   const nodes = new Map<string, Recipe>()
@@ -74,7 +74,8 @@ export function findRecipeNodes(
       parts.add(path)
       nodes.set(path, { kind: 'queue', path: parts.has(parent) ? (nodes.get(parent)?.path ?? parent) : parent })
     } else if (queues.has(path) && isBare) nodes.set(path, { kind: 'queue', path })
-    else if (schedules.has(parent) && baseName(path) === 'record') nodes.set(path, { kind: 'schedule', path: parent })
+    else if (schedules.has(parent) && baseName(path) === layouts.SCHEDULE_RECORD_NODE)
+      nodes.set(path, { kind: 'schedule', path: parent })
     else if (counters.has(path) && hasNumber(path, 'counter')) nodes.set(path, { kind: 'counter', path })
   }
   return nodes
@@ -108,6 +109,7 @@ export function claimOf(path: string): string {
 /** A counter's value, or the time in a schedule's record. Null for other data. */
 export function stateNumberOf(kind: Recipe['kind'], data: Uint8Array | null): bigint | null {
   if (data === null || data.length > STATE_BYTES_MAX) return null
-  const digits = (kind === 'schedule' ? /^\{"timeMs":(\d{1,15}),"nextMs":/ : /^(-?\d+)$/).exec(decodeText(data))?.[1]
-  return digits === undefined ? null : BigInt(digits)
+  const text = decodeText(data)
+  const number = kind === 'schedule' ? layouts.recogniseScheduleRecord(text)?.timeMs : /^-?\d+$/.exec(text)?.[0]
+  return number === undefined ? null : BigInt(number)
 }

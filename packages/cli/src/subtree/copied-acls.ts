@@ -2,9 +2,9 @@
 
 import type { OperationOptions, ZooKeeper } from '@tskeeper/client'
 import { hasNewReaders } from '@tskeeper/history/acl-comparison'
-import { type Acl, formatAcl, isOpenAcl, withoutTemporaryEntries } from '@tskeeper/protocol'
+import { type Acl, formatAcl, hasMaskedPasswordHash, isOpenAcl, withoutTemporaryEntries } from '@tskeeper/protocol'
 import { ShellError } from '../command/shell-error.ts'
-import { hasMaskedPasswordHash, maskPasswordHash } from '../text/acl-text.ts'
+import { maskPasswordHash } from '../text/acl-text.ts'
 import { ignoreErrorCodes } from './tree-walk.ts'
 
 /**

@@ -1,6 +1,5 @@
 import { type Acl, isZooKeeperError, type OperationOptions, type ZooKeeper } from '@tskeeper/client'
-import { parentPath, withoutTemporaryEntries } from '@tskeeper/protocol'
-import { hasMaskedPasswordHash } from '../text/acl-text.ts'
+import { hasMaskedPasswordHash, parentPath, withoutTemporaryEntries } from '@tskeeper/protocol'
 
 /**
  * Returns the ACL of `path` or its nearest existing ancestor, so that a restricted parent also protects a recipe's nodes. Without the admin

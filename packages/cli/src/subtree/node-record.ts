@@ -1,12 +1,13 @@
 // The representation of a node in `cp`, `mv`, `export`, `import` and `diff`.
 
 import { type OperationOptions, type Stat, ZooKeeper } from '@tskeeper/client'
+import { exportLine } from '@tskeeper/history/export-line'
 import {
   type Acl,
   baseName,
   childPath,
   counterAfterName,
-  formatAcl,
+  hasMaskedPasswordHash,
   OPEN_ACL,
   parseAcl,
   parsePerms,
@@ -17,8 +18,7 @@ import {
 } from '@tskeeper/protocol'
 import { isMisspelling } from '@tskeeper/protocol/basics'
 import { ShellError } from '../command/shell-error.ts'
-import { hasMaskedPasswordHash } from '../text/acl-text.ts'
-import { dataFromJson, dataJson, isBase64, type JsonValue } from '../text/json-values.ts'
+import { dataFromJson, isBase64 } from '../text/json-values.ts'
 import type { CreateModeOptions } from './change-plan.ts'
 import {
   CLICKHOUSE_KEEPER_PATH,
@@ -224,16 +224,10 @@ function relativePath(root: string, path: string): string {
   return root === '/' ? path : path.slice(root.length)
 }
 
-/** One line of an export. The console's `tree-export.ts` writes the same lines. */
-export function recordToJson(record: NodeRecord): JsonValue {
-  return {
-    path: record.path,
-    ...dataJson({ data: record.data ?? new Uint8Array(0), isNull: record.data === null }),
-    ...(record.kind === 'persistent' ? {} : { kind: record.kind }),
-    ...(record.mode?.mode === 'ttl' ? { ttlMs: record.mode.ttlMs } : {}),
-    ...(record.acl === null ? {} : { acl: record.acl.map(formatAcl) }),
-    ...(record.counter === null ? {} : { counter: record.counter }),
-  }
+/** One line of an export. */
+export function recordLine(record: NodeRecord): string {
+  const ttlMs = record.mode?.mode === 'ttl' ? (record.mode.ttlMs ?? null) : null
+  return exportLine({ ...record, isEphemeral: record.kind === 'ephemeral', ttlMs })
 }
 
 /** Parses a line of an export. Throws a `ShellError` if it is invalid. `onIgnored` gets the names of unknown fields. */

@@ -1,8 +1,8 @@
 // Compares two subtrees.
 
-import { type Acl, formatAcl } from '@tskeeper/protocol'
+import { type Acl, formatAcl, hasMaskedPasswordHash } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
-import { hasMaskedPasswordHash, maskPasswordHash } from '../text/acl-text.ts'
+import { maskPasswordHash } from '../text/acl-text.ts'
 import type { NodeRecord } from './node-record.ts'
 
 const LISTED_MAX = 10

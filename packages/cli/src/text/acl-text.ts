@@ -44,11 +44,6 @@ export function parseAclArgument(text: string): ParsedAcl {
   return isVoided ? { acl: [], complaints: [...complaints, ACL_REMEDY], isVoided } : { acl, complaints, isVoided }
 }
 
-/** Whether the server has masked the password hash, as it does for users without the admin permission. */
-export function hasMaskedPasswordHash({ scheme, id }: Acl): boolean {
-  return scheme === 'digest' && id.endsWith(':x')
-}
-
 /** Masks the password hash, as a server does for users without the admin permission. */
 export function maskPasswordHash(entry: Acl): Acl {
   return entry.scheme === 'digest' ? { ...entry, id: entry.id.replace(/:.*/s, ':x') } : entry

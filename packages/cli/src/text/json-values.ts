@@ -2,7 +2,7 @@
 // milliseconds.
 
 import type { NodeValue, Stat } from '@tskeeper/client'
-import { decodeUtf8OrNull } from '@tskeeper/history/data-preview'
+import { type NodeDataJson, nodeDataJson } from '@tskeeper/history/export-line'
 import { type Acl, formatPerms } from '@tskeeper/protocol'
 import { hexText } from '@tskeeper/protocol/basics'
 
@@ -30,17 +30,8 @@ export function aclJson(acl: readonly Acl[]): JsonValue {
   return acl.map((entry) => ({ scheme: entry.scheme, id: entry.id, perms: formatPerms(entry.perms) }))
 }
 
-/** A node's data in JSON: text if it is valid UTF-8, otherwise base64, and null if the node has no data. */
-export interface NodeDataJson {
-  readonly [key: string]: JsonValue
-  readonly data: string | null
-  readonly encoding: 'utf8' | 'base64' | null
-}
-
 export function dataJson(value: Pick<NodeValue, 'data' | 'isNull'>): NodeDataJson {
-  if (value.isNull) return { data: null, encoding: null }
-  const text = decodeUtf8OrNull(value.data)
-  return text === null ? { data: encodeBase64(value.data), encoding: 'base64' } : { data: text, encoding: 'utf8' }
+  return nodeDataJson(value.isNull ? null : value.data)
 }
 
 /** The inverse of `dataJson`. Returns null for a node without data. */

@@ -1,8 +1,8 @@
 import { whenAborted } from '../abort-listeners.ts'
 import { asError } from '../callback-errors.ts'
 import { rejectWithCallerFrames } from '../caller-stack.ts'
+import { EXPIRY_REMEDY } from '../connection/request.ts'
 import { isZooKeeperError, ZooKeeperError } from '../errors.ts'
-import { EXPIRY_REMEDY } from '../session/request.ts'
 import type { Session } from '../session/session.ts'
 import type { WatchEvent, WatchFn, WatchHandle } from '../watch/watch-event.ts'
 

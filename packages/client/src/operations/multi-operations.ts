@@ -11,8 +11,8 @@ import {
 } from '@tskeeper/protocol'
 import { type ErrorCode, errorCodeOf, errorFromWire, TransactionError, withoutFrames } from '../errors.ts'
 import type { ReadResult, TransactionResult } from '../results.ts'
-import type { Operation, RequestContent } from '../session/request.ts'
 import { readStat } from '../stat.ts'
+import type { Operation, RequestContent } from './operation.ts'
 import { decodeChildNames, decodeNodeValue } from './read-operations.ts'
 import { type CreateBody, encodeCreateBody, isEphemeral } from './write-operations.ts'
 

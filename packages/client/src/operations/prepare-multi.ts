@@ -1,7 +1,14 @@
 import { CHECK_STAT, EXPECTED_STAT, type ExpectedStat, Op } from '@tskeeper/protocol'
+import {
+  aclOrDefault,
+  checkCreatePath,
+  checkPath,
+  createFlagsAndTtl,
+  dataBytes,
+  isSequentialCreateMode,
+} from '../argument-values.ts'
 import type { Chroot } from '../chroot.ts'
 import type { ReadOperation, TransactionOperation } from '../options.ts'
-import { aclOrDefault, checkCreatePath, checkPath, createFlagsAndTtl, dataBytes, isSequentialCreateMode } from './arguments.ts'
 import type { MultiOp, MultiReadOp } from './multi-operations.ts'
 
 /** Checks the operations of a transaction. Throws `BAD_ARGUMENTS` for the first invalid one. */

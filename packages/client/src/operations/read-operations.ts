@@ -3,8 +3,8 @@ import { decodeText } from '../data-encoding.ts'
 import { ReadValue } from '../readable-value.ts'
 import type { NodeDescription } from '../recipe-hooks.ts'
 import type { AclValue, ChildrenValue, Identity, ReadableValue } from '../results.ts'
-import type { Operation, RequestContent } from '../session/request.ts'
 import { readStat, type Stat } from '../stat.ts'
+import type { Operation, RequestContent } from './operation.ts'
 
 export const getData: Operation<undefined, ReadableValue> = {
   op: Op.getData,

@@ -2,10 +2,10 @@
 
 import { type ByteReader, CONFIRMED_SYNC_PATH, encodeResumePoint, LINEARIZABLE_SYNC_PATH, Op } from '@tskeeper/protocol'
 import { TransactionError } from '../errors.ts'
-import type { Operation } from '../session/request.ts'
 import { type MissedEvents, readMissedEvents } from '../watch/missed-events.ts'
 import type { SetWatchesBatch } from '../watch/watch-table.ts'
 import { checkOnlyMulti, type MultiOp } from './multi-operations.ts'
+import type { Operation } from './operation.ts'
 
 /** Ends the session. */
 export const closeSession: Operation<undefined, true> = {

@@ -1,6 +1,6 @@
 import { AddWatchMode, Op, WatcherType } from '@tskeeper/protocol'
-import type { Operation } from '../session/request.ts'
 import type { PersistentWatchMode, WatchKind } from '../watch/watch-event.ts'
+import type { Operation } from './operation.ts'
 
 /** The addWatch operation for each mode. The client registers the callback when the reply arrives, which is before any event. */
 export const addWatch: Readonly<Record<PersistentWatchMode, Operation<undefined, undefined>>> = {

@@ -1,8 +1,8 @@
 import { type Acl, type ByteWriter, CreateMode, Op, writeAcl } from '@tskeeper/protocol'
 import { isZooKeeperError, ZooKeeperError } from '../errors.ts'
 import type { CreatedNode, ReadableValue } from '../results.ts'
-import type { Operation } from '../session/request.ts'
 import { readStat, type Stat } from '../stat.ts'
+import type { Operation } from './operation.ts'
 import { decodeNodeValue, exists } from './read-operations.ts'
 
 /** A node to create. */

@@ -1,4 +1,4 @@
-import { normalizeDeadlineMs } from '../operations/arguments.ts'
+import { normalizeDeadlineMs } from '../argument-values.ts'
 import type { ClientRuntime, TimerHandle } from './runtime.ts'
 
 /** The part of the runtime that a deadline needs. */

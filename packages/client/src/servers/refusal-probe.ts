@@ -12,16 +12,16 @@
 // The probe ends with a read and, pipelined behind it, the close of its session. Closing a global session is a transaction, so the same
 // zxid in both replies proves that the server has local sessions. Different zxids prove nothing, because others may write in between.
 
+import { Connection, type ConnectionOwner, defaultXidRange } from '../connection/connection.ts'
+import { CredentialList } from '../connection/credential-list.ts'
+import { EMPTY_SESSION_PASSWORD, type HandshakeReply } from '../connection/handshake.ts'
+import { type AnyRequest, internalRequest, Request } from '../connection/request.ts'
+import { SaslLogin } from '../connection/sasl-login.ts'
+import type { SessionSettings } from '../connection/session-settings.ts'
+import { LastZxid } from '../last-zxid.ts'
 import { exists, sync } from '../operations/read-operations.ts'
 import { closeSession, noOpWriteOperation } from '../operations/session-operations.ts'
 import type { SessionCredentials } from '../options.ts'
-import { Connection, type ConnectionOwner, defaultXidRange } from '../session/connection.ts'
-import { CredentialList } from '../session/credential-list.ts'
-import { EMPTY_SESSION_PASSWORD, type HandshakeReply } from '../session/handshake.ts'
-import { LastZxid } from '../session/last-zxid.ts'
-import { type AnyRequest, internalRequest, Request } from '../session/request.ts'
-import { SaslLogin } from '../session/sasl-login.ts'
-import type { SessionSettings } from '../session/session-settings.ts'
 import type { TransportTarget } from '../transport/transport.ts'
 
 const BYTES_MAX = 1024 * 1024

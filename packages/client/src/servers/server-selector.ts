@@ -19,16 +19,16 @@
 // resumes afterwards, so that late failures do not raise the rate of new handshakes.
 
 import { type ConnectString, formatHost, type HostPort } from '../connect-string.ts'
+import type { Connection } from '../connection/connection.ts'
+import type { SessionSettings } from '../connection/session-settings.ts'
 import { ZooKeeperError } from '../errors.ts'
+import { AddressResolver } from '../hosts/address-resolver.ts'
+import { HostList, isSameServer } from '../hosts/host-list.ts'
+import type { ServerList } from '../hosts/reachability-probe.ts'
 import type { ClientRuntime, Random, Resolver, TimerHandle } from '../runtime/runtime.ts'
-import type { Connection } from '../session/connection.ts'
-import type { SessionSettings } from '../session/session-settings.ts'
 import type { TransportTarget } from '../transport/transport.ts'
-import { AddressResolver } from './address-resolver.ts'
 import { ATTEMPT_MS_MIN, type AttemptStage, attemptTimeoutMs } from './attempt-timeout.ts'
-import { HostList, isSameServer } from './host-list.ts'
 import { DnsLookupRace, type LookupCallback, ReattachableSocket } from './pending-connects.ts'
-import type { ServerList } from './reachability-probe.ts'
 import { WritabilityProbe } from './writability-probe.ts'
 
 /** The servers of a connect string. */

@@ -1,7 +1,7 @@
 import type { HostPort } from '../connect-string.ts'
+import type { AddressResolver } from '../hosts/address-resolver.ts'
 import type { ClientRuntime, TimerHandle } from '../runtime/runtime.ts'
 import type { TransportConnection } from '../transport/transport.ts'
-import type { AddressResolver } from './address-resolver.ts'
 
 const INTERVAL_MS_MIN = 100
 const INTERVAL_MS_MAX = 60_000

@@ -1,8 +1,8 @@
 // Tells the holder of an ephemeral node when its own client removes that node. A watch event does not say who deleted a node.
 
 import { Op } from '@tskeeper/protocol'
+import type { AnyRequest } from '../connection/request.ts'
 import type { DeletionListener } from '../recipe-hooks.ts'
-import type { AnyRequest } from './request.ts'
 import { writeOpsOf } from './write-tracker.ts'
 
 export class DeletionListeners {

@@ -2,9 +2,9 @@
 // only be repeated if it shares no key with them. A key names one aspect of the node at a server path.
 
 import { CreateMode, Op, parentPath } from '@tskeeper/protocol'
+import type { AnyRequest } from '../connection/request.ts'
 import type { MultiOp, MultiReadOp } from '../operations/multi-operations.ts'
 import { type CreateBody, isEphemeral } from '../operations/write-operations.ts'
-import type { AnyRequest } from './request.ts'
 
 /** The part of a request that determines its keys. */
 export interface RequestTarget {

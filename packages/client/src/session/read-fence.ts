@@ -4,10 +4,11 @@
 // The fence is a `sync` if the server confirms syncs with a quorum, and otherwise a write without effect. The first linearizable read of a
 // connection waits until the server has said which of the two it needs.
 
+import type { Connection } from '../connection/connection.ts'
+import { type AnyRequest, internalRequest, RequestStatus } from '../connection/request.ts'
 import { ZooKeeperError } from '../errors.ts'
+import type { Operation } from '../operations/operation.ts'
 import { noOpWriteOperation, syncFenceOperation } from '../operations/session-operations.ts'
-import type { Connection } from './connection.ts'
-import { type AnyRequest, internalRequest, type Operation, RequestStatus } from './request.ts'
 
 /** Sends a fence request before the linearizable reads of one connection. */
 export class ReadFence {

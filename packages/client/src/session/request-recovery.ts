@@ -16,8 +16,12 @@
 
 import { ByteReader, ErrorCode, Op } from '@tskeeper/protocol'
 import { formatHost, type HostPort } from '../connect-string.ts'
+import type { Connection, InterruptedRequest } from '../connection/connection.ts'
+import { type AnyRequest, internalRequest, overtakenReadError, RequestStatus } from '../connection/request.ts'
 import type { ZooKeeperError } from '../errors.ts'
+import type { LastZxid } from '../last-zxid.ts'
 import type { MultiOp } from '../operations/multi-operations.ts'
+import type { Operation } from '../operations/operation.ts'
 import {
   noOpWriteOperation,
   queryWriteOutcomes,
@@ -25,10 +29,7 @@ import {
   type WriteOutcomesReply,
 } from '../operations/session-operations.ts'
 import { isRefusedByHost } from '../servers/connect-errors.ts'
-import type { Connection, InterruptedRequest } from './connection.ts'
-import type { LastZxid } from './last-zxid.ts'
 import { dependenciesOf, effectsOf } from './read-dependencies.ts'
-import { type AnyRequest, internalRequest, type Operation, overtakenReadError, RequestStatus } from './request.ts'
 
 /**
  * The maximum number of retries of the oldest unanswered request. The request itself may be causing the disconnects, for example by

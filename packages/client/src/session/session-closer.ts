@@ -5,12 +5,12 @@
 // first waits for another server: giving up after a short stall would keep the session's locks for its whole timeout.
 
 import { whenAborted } from '../abort-listeners.ts'
+import type { Connection } from '../connection/connection.ts'
+import { type AnyRequest, internalRequest } from '../connection/request.ts'
 import { closeSession } from '../operations/session-operations.ts'
 import { afterDeadline } from '../runtime/deadline.ts'
 import type { ClientRuntime, TimerHandle } from '../runtime/runtime.ts'
 import { type ClientState, isFinalState } from '../state.ts'
-import type { Connection } from './connection.ts'
-import { type AnyRequest, internalRequest } from './request.ts'
 import type { SessionLiveness } from './session-liveness.ts'
 
 /** The time that `close` has left once its signal is aborted. A shutdown often passes the signal that started it. */

@@ -12,12 +12,35 @@
 
 import { type ByteReader, Op } from '@tskeeper/protocol'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
+import { normalizeDeadlineMs } from '../argument-values.ts'
 import { callAndLogFailure } from '../callback-errors.ts'
 import type { Chroot } from '../chroot.ts'
 import { formatHost, type HostPort } from '../connect-string.ts'
+import {
+  Connection,
+  type ConnectionContext,
+  type ConnectionOwner,
+  defaultXidRange,
+  retryWritesXidRange,
+} from '../connection/connection.ts'
+import { CredentialList } from '../connection/credential-list.ts'
+import { EMPTY_SESSION_PASSWORD, type HandshakeReply } from '../connection/handshake.ts'
+import {
+  type AnyRequest,
+  applySignalAndDeadline,
+  EXPIRY_REMEDY,
+  PRECEDES_CLOSE_OPTION,
+  Request,
+  type RequestOptions,
+  RequestStatus,
+  WRITE_GUARD_OPTION,
+} from '../connection/request.ts'
+import { SaslLogin } from '../connection/sasl-login.ts'
+import type { SessionSettings } from '../connection/session-settings.ts'
 import { ZooKeeperError } from '../errors.ts'
-import { normalizeDeadlineMs } from '../operations/arguments.ts'
+import { LastZxid } from '../last-zxid.ts'
 import { createsEphemeral } from '../operations/multi-operations.ts'
+import type { Operation } from '../operations/operation.ts'
 import type { AuthCredentials, OperationOptions, SessionCredentials } from '../options.ts'
 import type { ClientRuntime, TracedRequest } from '../runtime/runtime.ts'
 import { ConnectErrorReporter, isRefusedByHost, nameNotAcceptedError } from '../servers/connect-errors.ts'
@@ -27,29 +50,12 @@ import { type ClientState, isConnectedState, isFinalState } from '../state.ts'
 import { warnOfIncident } from '../warning-logger.ts'
 import { WatchDispatcher } from '../watch/watch-dispatcher.ts'
 import type { WatchFn } from '../watch/watch-event.ts'
-import { Connection, type ConnectionContext, type ConnectionOwner, defaultXidRange, retryWritesXidRange } from './connection.ts'
-import { CredentialList } from './credential-list.ts'
 import { DeferredCalls } from './deferred-calls.ts'
 import { DeletionListeners } from './deletion-listeners.ts'
-import { EMPTY_SESSION_PASSWORD, type HandshakeReply } from './handshake.ts'
-import { LastZxid } from './last-zxid.ts'
 import { ReadFence } from './read-fence.ts'
-import {
-  type AnyRequest,
-  applySignalAndDeadline,
-  EXPIRY_REMEDY,
-  type Operation,
-  PRECEDES_CLOSE_OPTION,
-  Request,
-  type RequestOptions,
-  RequestStatus,
-  WRITE_GUARD_OPTION,
-} from './request.ts'
 import { isRefusal, RequestRecovery } from './request-recovery.ts'
-import { SaslLogin } from './sasl-login.ts'
 import { SessionCloser, type SessionCloserOwner } from './session-closer.ts'
 import { SessionLiveness } from './session-liveness.ts'
-import type { SessionSettings } from './session-settings.ts'
 import { StateEmitter } from './state-emitter.ts'
 import { UnsentRequestQueue } from './waiting-requests.ts'
 import { WatchRestorer } from './watch-renewal.ts'

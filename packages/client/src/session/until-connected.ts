@@ -1,6 +1,6 @@
 import { whenAborted } from '../abort-listeners.ts'
+import { normalizeDeadlineMs } from '../argument-values.ts'
 import { isZooKeeperError, ZooKeeperError } from '../errors.ts'
-import { normalizeDeadlineMs } from '../operations/arguments.ts'
 import { afterDeadline } from '../runtime/deadline.ts'
 import { isConnectedState, isFinalState } from '../state.ts'
 import type { Session } from './session.ts'

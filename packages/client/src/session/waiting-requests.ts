@@ -1,5 +1,11 @@
 import { ByteWriter } from '@tskeeper/protocol'
-import { type AnyRequest, type NoReplyErrorCode, RequestStatus, requestEncodingError, requestTooLargeError } from './request.ts'
+import {
+  type AnyRequest,
+  type NoReplyErrorCode,
+  RequestStatus,
+  requestEncodingError,
+  requestTooLargeError,
+} from '../connection/request.ts'
 
 /** Bytes before a request's body: xid and type. */
 const HEADER_SIZE = 8

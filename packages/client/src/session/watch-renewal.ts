@@ -1,4 +1,7 @@
 import { encodeResumePoint, RESUMPTION_BYTES_MAX } from '@tskeeper/protocol'
+import type { Connection } from '../connection/connection.ts'
+import { internalRequest } from '../connection/request.ts'
+import type { SessionSettings } from '../connection/session-settings.ts'
 import type { ZooKeeperError } from '../errors.ts'
 import { setWatches, setWatches2 } from '../operations/session-operations.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
@@ -6,9 +9,6 @@ import type { MissedEvents } from '../watch/missed-events.ts'
 import type { ResumePoint } from '../watch/resume-point-tracker.ts'
 import type { WatchDispatcher } from '../watch/watch-dispatcher.ts'
 import type { SetWatchesBatch } from '../watch/watch-table.ts'
-import type { Connection } from './connection.ts'
-import { internalRequest } from './request.ts'
-import type { SessionSettings } from './session-settings.ts'
 
 /** Delay before resending watches that a busy server has refused. */
 const AGAIN_MS = 1_000

@@ -6,11 +6,12 @@
 // newer than its last zxid is the intended one or a successor.
 
 import { Op } from '@tskeeper/protocol'
+import type { Connection } from '../connection/connection.ts'
+import { type AnyRequest, Request, RequestStatus, type WriteGuardWithServerPath } from '../connection/request.ts'
 import type { ZooKeeperError } from '../errors.ts'
+import type { Operation } from '../operations/operation.ts'
 import { describeNode, exists, getEphemerals, sync } from '../operations/read-operations.ts'
 import type { FoundNode } from '../recipe-hooks.ts'
-import type { Connection } from './connection.ts'
-import { type AnyRequest, type Operation, Request, RequestStatus, type WriteGuardWithServerPath } from './request.ts'
 import { writeOpsOf } from './write-tracker.ts'
 
 /** The checks of guarded writes on one connection. */

@@ -1,7 +1,6 @@
 import { EventType } from '@tskeeper/protocol'
-import type { RequestWatchKind } from '../session/request.ts'
 import { isWaker } from './waker.ts'
-import type { PersistentWatchMode, WatchFn, WatchKind } from './watch-event.ts'
+import type { PersistentWatchMode, RequestWatchKind, WatchFn, WatchKind } from './watch-event.ts'
 
 /** The callbacks on one path. There is nearly always just one, which is stored without a set to save memory. */
 type Watchers = WatchFn | Set<WatchFn>

@@ -2,12 +2,12 @@ import { type Acl, afterChange, type DataInput, isZooKeeperError, type ZooKeeper
 import {
   ACL_OPTIONS_RULE,
   checkRecipeArguments,
-  checks,
   copiedDataRule,
   rules,
   WAIT_METHOD_SIGNATURE,
   WAIT_OPTIONS_RULE,
 } from '../argument-rules.ts'
+import { checks } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { isContainer, pinContainer, pinOrWarn, validateRecipePath } from '../nodes/directory.ts'
 import { writeUnlessNodeReplaced } from '../nodes/guarded-write.ts'

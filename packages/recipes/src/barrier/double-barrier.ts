@@ -12,13 +12,12 @@ import {
 import {
   ACL_OPTION_RULES,
   checkRecipeArguments,
-  checks,
   copiedDataRule,
   countRule,
-  expectingErrors,
   rules,
   WAIT_METHOD_SIGNATURE,
 } from '../argument-rules.ts'
+import { checks, expectingErrors } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { createEphemeral } from '../nodes/create-ephemeral.ts'
 import { childPath, listDirectory, rootClientOf, validateRecipePath } from '../nodes/directory.ts'

@@ -2,11 +2,11 @@ import type { NodeValue, ZooKeeper } from '@tskeeper/client'
 import {
   CLEANUP_METHOD_SIGNATURE,
   checkRecipeArguments,
-  checks,
   rules,
   stringLikeRule,
   WAIT_METHOD_SIGNATURE,
 } from '../argument-rules.ts'
+import { checks } from '../client-internals.ts'
 import { validateRecipePath } from '../nodes/directory.ts'
 import type { CleanupOptions, WaitOptions } from '../session/cancellation.ts'
 import { ChildrenMirror, type ChildrenState, printingGetters } from './children-mirror.ts'

@@ -4,7 +4,7 @@
 // the log outweighs it. So a change takes constant time on average, and a snapshot that a program keeps holds no more than one log.
 
 import type { NodeValue, TreeObservation, ZooKeeper } from '@tskeeper/client'
-import { checks } from '../argument-rules.ts'
+import { checks } from '../client-internals.ts'
 import { createTreeObservationSource } from './observation-sources.ts'
 import { WatchedCache } from './watched-cache.ts'
 

@@ -1,7 +1,7 @@
 // The two kinds of observation that a `WatchedCache` can keep in memory.
 
 import type { NodeValue, Observation, Stat, TreeObservation, ZooKeeper } from '@tskeeper/client'
-import { checks } from '../argument-rules.ts'
+import { checks } from '../client-internals.ts'
 import { parentPathOf } from '../nodes/directory.ts'
 
 const THROWING = { [checks.THROWS_IF_TOO_LARGE_OPTION]: true }

@@ -13,10 +13,8 @@ import {
   ACL_OPTIONS_RULE,
   CLEANUP_METHOD_SIGNATURE,
   checkRecipeArguments,
-  checks,
   codecRule,
   failureReasonText,
-  loggerOf,
   notPromiseRule,
   rules,
   WAIT_METHOD_SIGNATURE,
@@ -25,6 +23,7 @@ import {
 } from '../argument-rules.ts'
 import { NODE_OBSERVATION_SOURCE } from '../cache/observation-sources.ts'
 import { CACHE_ITERATOR_SIGNATURE, type FollowOptions, WatchedCache } from '../cache/watched-cache.ts'
+import { checks, loggerOf } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { isContainer, pinOrWarn, readNode, validateRecipePath } from '../nodes/directory.ts'
 import { writeUnlessNodeReplaced } from '../nodes/guarded-write.ts'

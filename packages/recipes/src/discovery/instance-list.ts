@@ -1,5 +1,5 @@
 import { ChildrenSnapshot } from '../cache/children-mirror.ts'
-import { firstIndex } from '../queue/sorted-list.ts'
+import { firstIndex } from '../state/sorted-list.ts'
 import { decodeInstance, type ServiceInstance } from './service-instance.ts'
 
 /** Each single insertion moves the rest of the list, so more changes than this are sorted in together. */

@@ -1,5 +1,6 @@
 import type { Random } from '@tskeeper/client'
-import { checks, type Rule, rules } from '../argument-rules.ts'
+import { type Rule, rules } from '../argument-rules.ts'
+import { checks } from '../client-internals.ts'
 import type { ServiceInstance } from './service-instance.ts'
 
 /** The information that a load balancer can use. */

@@ -1,5 +1,6 @@
 import { decodeJson, encodeJson } from '@tskeeper/client'
-import { checks, notPromiseRule, type OptionRuleTable, rules, stringLikeRule } from '../argument-rules.ts'
+import { notPromiseRule, type OptionRuleTable, rules, stringLikeRule } from '../argument-rules.ts'
+import { checks } from '../client-internals.ts'
 
 /** One running provider of a service. */
 export interface ServiceInstance<P = unknown> {

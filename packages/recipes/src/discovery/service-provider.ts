@@ -2,7 +2,6 @@ import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import {
   CLEANUP_METHOD_SIGNATURE,
   checkRecipeArguments,
-  checks,
   type Rule,
   rules,
   WAIT_METHOD_SIGNATURE,
@@ -10,6 +9,7 @@ import {
 } from '../argument-rules.ts'
 import { ChildrenMirror } from '../cache/children-mirror.ts'
 import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/watched-cache.ts'
+import { checks } from '../client-internals.ts'
 import { validateRecipePath } from '../nodes/directory.ts'
 import { Cancellation, type CleanupOptions, type WaitOptions } from '../session/cancellation.ts'
 import { InstanceList } from './instance-list.ts'

@@ -3,7 +3,6 @@ import {
   ACL_OPTIONS_RULE,
   CLEANUP_METHOD_SIGNATURE,
   checkRecipeArguments,
-  checks,
   childNameRule,
   type Rule,
   rules,
@@ -11,6 +10,7 @@ import {
   WAIT_METHOD_SIGNATURE,
   WAIT_OPTIONS_RULE,
 } from '../argument-rules.ts'
+import { checks } from '../client-internals.ts'
 import { latestMaintainedNodeData, MaintainedNode, untilNodeCreated } from '../group/maintained-node.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { childPath, listDirectory, validateRecipePath } from '../nodes/directory.ts'

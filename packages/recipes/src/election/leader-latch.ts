@@ -2,11 +2,10 @@ import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import {
   CLEANUP_METHOD_SIGNATURE,
   checkRecipeArguments,
-  checks,
-  layouts,
   SIGNAL_ITERATOR_SIGNATURE,
   WAIT_METHOD_SIGNATURE,
 } from '../argument-rules.ts'
+import { checks, layouts } from '../client-internals.ts'
 import { acquireLease } from '../lock/acquire-lease.ts'
 import type { Lease } from '../lock/lease.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'

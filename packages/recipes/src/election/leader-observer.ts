@@ -1,7 +1,7 @@
 import { type Acl, decodeText, isZooKeeperError, type NodeValue, type ZooKeeper } from '@tskeeper/client'
-import { ACL_OPTIONS_RULE, checkRecipeArguments, checks, layouts, WAIT_METHOD_SIGNATURE } from '../argument-rules.ts'
+import { ACL_OPTIONS_RULE, checkRecipeArguments, WAIT_METHOD_SIGNATURE } from '../argument-rules.ts'
 import { CACHE_ITERATOR_SIGNATURE, type FollowOptions, isUnreadable, pausesIterators } from '../cache/watched-cache.ts'
-import { combineAbortSignals } from '../lock/lease-loss-signal.ts'
+import { checks, layouts } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import {
   childPath,
@@ -13,6 +13,7 @@ import {
 } from '../nodes/directory.ts'
 import { logLoopFailure, sleepUntilRecheck } from '../session/background-loop.ts'
 import { raceWithSignal, type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
+import { combineAbortSignals } from '../session/lease-loss-signal.ts'
 import { isSessionExpiredError, untilConnected } from '../session/retry.ts'
 import { type WatchedValue, watchChildren, watchExistence, watchValue } from '../session/shared-watch.ts'
 import { sortWaitQueue } from '../wait-queue/contender-node.ts'

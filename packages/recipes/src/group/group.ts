@@ -2,7 +2,6 @@ import type { DataInput, ZooKeeper } from '@tskeeper/client'
 import {
   ACL_OPTIONS_RULE,
   checkRecipeArguments,
-  checks,
   childNameRule,
   rules,
   WAIT_METHOD_SIGNATURE,
@@ -10,6 +9,7 @@ import {
 } from '../argument-rules.ts'
 import { ChildrenMirror, ChildrenSnapshot, printingGetters } from '../cache/children-mirror.ts'
 import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/watched-cache.ts'
+import { checks } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { childPath, listDirectory, validateRecipePath } from '../nodes/directory.ts'
 import { type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'

@@ -11,12 +11,11 @@ import {
   ACL_OPTIONS_RULE,
   CLEANUP_METHOD_SIGNATURE,
   checkRecipeArguments,
-  checks,
-  loggerOf,
   SIGNAL_ITERATOR_SIGNATURE,
   WAIT_METHOD_SIGNATURE,
   WAIT_OPTIONS_RULE,
 } from '../argument-rules.ts'
+import { checks, loggerOf } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { createEphemeral } from '../nodes/create-ephemeral.ts'
 import { rootClientOf, validateRecipePath } from '../nodes/directory.ts'

@@ -1,8 +1,9 @@
 import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks, LEASE_METHOD_SIGNATURES } from '../argument-rules.ts'
+import { LEASE_METHOD_SIGNATURES } from '../argument-rules.ts'
+import { checks } from '../client-internals.ts'
 import { awaitCleanup, type CleanupOptions } from '../session/cancellation.ts'
+import { LeaseLossSignal } from '../session/lease-loss-signal.ts'
 import { auditLease, type Lease, type Loss, leaseAsJson } from './lease.ts'
-import { LeaseLossSignal } from './lease-loss-signal.ts'
 
 /** Combines several leases. It is lost when any of them is lost, and releases them in reverse order. */
 export class JointLease implements Lease {

@@ -1,16 +1,15 @@
 import type { DataInput, ZooKeeper } from '@tskeeper/client'
 import {
   checkRecipeArguments,
-  checks,
   copiedDataRule,
   LOCK_METHOD_SIGNATURES,
-  layouts,
   namePrefixRule,
   type Rule,
   rules,
   WAIT_METHOD_SIGNATURE,
   WAIT_QUEUE_OPTION_RULES,
 } from '../argument-rules.ts'
+import { checks, layouts } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { childPath, listDirectory, readNode, validateRecipePath } from '../nodes/directory.ts'
 import { type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'

@@ -1,8 +1,9 @@
 import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks, LOCK_METHOD_SIGNATURES, rules } from '../argument-rules.ts'
-import { Cancellation, type WaitOptions, withDefaultDeadline } from '../session/cancellation.ts'
+import { LOCK_METHOD_SIGNATURES, rules } from '../argument-rules.ts'
+import { checks } from '../client-internals.ts'
+import { Cancellation, untilDoneOrAborted, type WaitOptions, withDefaultDeadline } from '../session/cancellation.ts'
 import { JointLease, releaseAllLeases } from './joint-lease.ts'
-import { type Acquirable, type Lease, untilDoneOrAborted, withLease } from './lease.ts'
+import { type Acquirable, type Lease, withLease } from './lease.ts'
 import { LOCK_OPTIONS_RULE, Lock, type LockOptions } from './lock.ts'
 import { ReentrantLock } from './reentrant-lock.ts'
 

@@ -12,15 +12,16 @@
 //   no reply, and the session was suspect at the end          lost, unless the client is connected and gets a reply soon
 
 import { isZooKeeperError, retries, TransactionError, ZooKeeperError } from '@tskeeper/client'
-import { checks, LEASE_METHOD_SIGNATURES } from '../argument-rules.ts'
+import { LEASE_METHOD_SIGNATURES } from '../argument-rules.ts'
+import { checks } from '../client-internals.ts'
 import { childPath } from '../nodes/directory.ts'
 import { awaitCleanup, type CleanupOptions } from '../session/cancellation.ts'
+import { LeaseLossSignal } from '../session/lease-loss-signal.ts'
 import { isSessionExpiredError, retryInSession } from '../session/retry.ts'
 import { sessionLossError, sessionStatus, untilDoneOrSessionMayHaveExpired } from '../session/session-monitor.ts'
 import { getOrStat, type SeenNode } from '../session/shared-watch.ts'
 import { type ContenderNode, deleteContender, forgetContender, isContenderLost } from '../wait-queue/contender-node.ts'
 import { type Lease, type Loss, leaseAsJson } from './lease.ts'
-import { LeaseLossSignal } from './lease-loss-signal.ts'
 
 /** How long a connected client waits for evidence. After a process pause, that includes the time to replace its stale connection. */
 const EVIDENCE_WAIT_MS = 2_000

@@ -11,7 +11,7 @@
 // still gets all free permits at once.
 
 import { retries, type Stat, type ZooKeeper } from '@tskeeper/client'
-import { expectingErrors, layouts } from '../argument-rules.ts'
+import { expectingErrors, layouts } from '../client-internals.ts'
 import { parentPathOf } from '../nodes/directory.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { type ContenderNode, createContender, deleteContenderLater, type WaitQueueOptions } from '../wait-queue/contender-node.ts'

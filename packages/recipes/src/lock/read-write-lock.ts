@@ -1,14 +1,13 @@
 import { afterChange, type DataInput, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import {
   checkRecipeArguments,
-  checks,
   copiedDataRule,
   LOCK_METHOD_SIGNATURES,
-  layouts,
   rules,
   WAIT_OPTIONS_RULE,
   WAIT_QUEUE_OPTION_RULES,
 } from '../argument-rules.ts'
+import { checks, layouts } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { nodeNameOf, parentPathOf, validateRecipePath } from '../nodes/directory.ts'
 import { unlessAborted, type WaitOptions, withCancellation } from '../session/cancellation.ts'

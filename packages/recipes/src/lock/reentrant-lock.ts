@@ -2,14 +2,21 @@ import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import {
   ACQUIRE_OPTIONS_RULE,
   checkRecipeArguments,
-  checks,
   LEASE_METHOD_SIGNATURES,
   type Rule,
   rules,
   WAIT_OPTIONS_RULE,
 } from '../argument-rules.ts'
-import { awaitCleanup, Cancellation, type CleanupOptions, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
-import { type Lease, type Loss, leaseAsJson, lossShownBy, untilDoneOrAborted, withLease } from './lease.ts'
+import { checks } from '../client-internals.ts'
+import {
+  awaitCleanup,
+  Cancellation,
+  type CleanupOptions,
+  unlessAborted,
+  untilDoneOrAborted,
+  type WaitOptions,
+} from '../session/cancellation.ts'
+import { type Lease, type Loss, leaseAsJson, lossShownBy, withLease } from './lease.ts'
 import { LOCK_OPTIONS_RULE, Lock, type LockOptions } from './lock.ts'
 import { NodeLease } from './node-lease.ts'
 

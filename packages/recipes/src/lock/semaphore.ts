@@ -2,15 +2,14 @@ import { type DataInput, isZooKeeperError, type ZooKeeper, ZooKeeperError } from
 import {
   ACQUIRE_HINTS,
   checkRecipeArguments,
-  checks,
   copiedDataRule,
   countRule,
-  layouts,
   rules,
   WAIT_METHOD_SIGNATURE,
   WAIT_QUEUE_OPTION_RULES,
   waitOptionsRule,
 } from '../argument-rules.ts'
+import { checks, layouts } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { childPath, listDirectory, validateRecipePath } from '../nodes/directory.ts'
 import {
@@ -18,6 +17,7 @@ import {
   raceWithSignal,
   unlessAborted,
   untilAborted,
+  untilDoneOrAborted,
   type WaitOptions,
   withRecipeTimeout,
 } from '../session/cancellation.ts'
@@ -37,7 +37,7 @@ import { exclusiveLockMarkers, isKazooLayout, type LayoutOptions } from '../wait
 import { parseSequence } from '../wait-queue/sequence.ts'
 import { acquireLease, tryAcquireLease } from './acquire-lease.ts'
 import { JointLease } from './joint-lease.ts'
-import { type Lease, releaseLeaseOnDispose, untilDoneOrAborted, withLease } from './lease.ts'
+import { type Lease, releaseLeaseOnDispose, withLease } from './lease.ts'
 import { NodeLease } from './node-lease.ts'
 import { createPermits, type SemaphoreLayout, type TentativePermits, tryShortcut } from './permit-shortcut.ts'
 import { RequestOrder } from './semaphore-requests.ts'

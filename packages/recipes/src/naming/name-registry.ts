@@ -2,11 +2,11 @@ import { decodeText, type ZooKeeper } from '@tskeeper/client'
 import {
   ACL_OPTIONS_RULE,
   checkRecipeArguments,
-  checks,
   stringLikeRule,
   WAIT_METHOD_SIGNATURE,
   WAIT_OPTIONS_RULE,
 } from '../argument-rules.ts'
+import { checks } from '../client-internals.ts'
 import { MaintainedNode, untilNodeCreated } from '../group/maintained-node.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { childPath, listDirectory, readNode, validateRecipePath } from '../nodes/directory.ts'

@@ -2,14 +2,13 @@ import { type Acl, isZooKeeperError, retries, type ZooKeeper, ZooKeeperError } f
 import {
   ACL_OPTIONS_RULE,
   checkRecipeArguments,
-  checks,
   copiedDataRule,
-  expectingErrors,
   namePrefixRule,
   rules,
   WAIT_METHOD_SIGNATURE,
   WAIT_OPTIONS_RULE,
 } from '../argument-rules.ts'
+import { checks, expectingErrors } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import {
   childPath,

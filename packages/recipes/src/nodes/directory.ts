@@ -7,7 +7,7 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { checks, expectingErrors, loggerOf } from '../argument-rules.ts'
+import { checks, expectingErrors, loggerOf } from '../client-internals.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 
 /**

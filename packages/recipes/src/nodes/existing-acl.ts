@@ -1,7 +1,7 @@
 // Reads the ACLs of existing nodes, for new nodes that must be as protected as those.
 
 import { type Acl, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
-import { checks } from '../argument-rules.ts'
+import { checks } from '../client-internals.ts'
 import { parentPathOf } from './directory.ts'
 
 /** The ACL of a node, without its temporary entries. */
@@ -21,5 +21,5 @@ export async function nearestAcl(zk: ZooKeeper, path: string): Promise<readonly 
 
 /** Whether an ACL cannot be copied: servers hide the hashes of passwords from clients without the permission `admin`. */
 export function hasHiddenPasswords(acl: readonly Acl[]): boolean {
-  return acl.some(({ scheme, id }) => scheme === 'digest' && id.endsWith(':x'))
+  return acl.some(checks.hasMaskedPasswordHash)
 }

@@ -2,7 +2,7 @@
 // client reads the node before it sends such a write (see its `write-guards.ts`), and this file checks the result.
 
 import { isZooKeeperError, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks } from '../argument-rules.ts'
+import { checks } from '../client-internals.ts'
 import { backOffUntilConnected } from '../session/retry.ts'
 import { LostWrite, type Write, writeAtMostOnce } from './lost-write.ts'
 

@@ -13,7 +13,7 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { checks } from '../argument-rules.ts'
+import { checks } from '../client-internals.ts'
 import { backOffUntilConnected, isSessionExpiredError, isTransientError, retryAcrossSessions } from '../session/retry.ts'
 import { parentPathOf, rootClientOf } from './directory.ts'
 

@@ -6,7 +6,7 @@
 // This works only if no other client deletes the node before its creator has found it, so queue entries cannot use it.
 
 import { type Acl, type CreatedNode, type DataInput, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
-import { checks, expectingErrors, loggerOf } from '../argument-rules.ts'
+import { checks, expectingErrors, loggerOf } from '../client-internals.ts'
 import { pause } from '../session/cancellation.ts'
 import {
   backOffUntilConnected,

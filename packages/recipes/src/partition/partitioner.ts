@@ -1,23 +1,15 @@
 import { encodeText, isZooKeeperError, makeUuid, whenAborted, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import {
-  ACL_OPTION_RULES,
-  checkRecipeArguments,
-  checks,
-  childNameRule,
-  layouts,
-  loggerOf,
-  rules,
-  WAIT_OPTIONS_RULE,
-} from '../argument-rules.ts'
+import { ACL_OPTION_RULES, checkRecipeArguments, childNameRule, rules, WAIT_OPTIONS_RULE } from '../argument-rules.ts'
+import { checks, layouts, loggerOf } from '../client-internals.ts'
 import { Group } from '../group/group.ts'
 import type { MaintainedNode } from '../group/maintained-node.ts'
 import type { Lease } from '../lock/lease.ts'
-import { combineAbortSignals, isCausedByAbort } from '../lock/lease-loss-signal.ts'
 import { Lock } from '../lock/lock.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { childPath, listDirectory, validateRecipePath } from '../nodes/directory.ts'
 import { handlerBackoffMs, logLoopFailure, sleepWhileOpen } from '../session/background-loop.ts'
 import { Cancellation, pause, unlessAborted, untilAborted } from '../session/cancellation.ts'
+import { combineAbortSignals, isCausedByAbort } from '../session/lease-loss-signal.ts'
 import { isClientTerminated } from '../session/retry.ts'
 import { assignedShards, assignShardsByLists, formatShardList, parseShardLists } from './shard-assignment.ts'
 

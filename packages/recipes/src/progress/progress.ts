@@ -3,7 +3,6 @@ import {
   ACL_OPTIONS_RULE,
   CLEANUP_METHOD_SIGNATURE,
   checkRecipeArguments,
-  checks,
   childNameRule,
   rules,
   stringLikeRule,
@@ -11,6 +10,7 @@ import {
 } from '../argument-rules.ts'
 import { ChildrenCache } from '../cache/children-cache.ts'
 import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/watched-cache.ts'
+import { checks } from '../client-internals.ts'
 import { MaintainedNode, type NodeUpdateWaiter, startMaintainedNodeUpdate } from '../group/maintained-node.ts'
 import type { AccessOptions } from '../nodes/acl-options.ts'
 import { childPath, validateRecipePath } from '../nodes/directory.ts'

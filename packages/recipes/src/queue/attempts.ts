@@ -8,7 +8,8 @@
 // If an ACL or a hard quota refuses the child, each client counts its own claims in memory.
 
 import { isZooKeeperError, type Stat, type ZooKeeper } from '@tskeeper/client'
-import { layouts, type UnknownOptionHints } from '../argument-rules.ts'
+import type { UnknownOptionHints } from '../argument-rules.ts'
+import { layouts } from '../client-internals.ts'
 import { rootClientOf } from '../nodes/directory.ts'
 import { retryAcrossSessions, retryInSession } from '../session/retry.ts'
 

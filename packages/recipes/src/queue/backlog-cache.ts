@@ -9,7 +9,7 @@
 // children that were created or deleted. If the events do not add up to the Stat, the view lists the directory again.
 
 import { isZooKeeperError, retries, type Stat, type WatchEvent, type WatchHandle, type ZooKeeper } from '@tskeeper/client'
-import { checks, expectingErrors } from '../argument-rules.ts'
+import { checks, expectingErrors } from '../client-internals.ts'
 import { listDirectory, nodeNameOf, parentPathOf, rootClientOf } from '../nodes/directory.ts'
 import { sleepWhileOpen } from '../session/background-loop.ts'
 import { unlessAborted } from '../session/cancellation.ts'

@@ -1,3 +1,4 @@
+import { SortedList } from '../state/sorted-list.ts'
 import {
   compareEntries,
   deduplicationKeyPrefixOf,
@@ -6,7 +7,6 @@ import {
   jobIdOf,
   parseEntryName,
 } from './entry-name.ts'
-import { SortedList } from './sorted-list.ts'
 
 type NameIndex = Map<string, readonly string[]>
 

@@ -11,7 +11,7 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { expectingErrors, layouts } from '../argument-rules.ts'
+import { expectingErrors, layouts } from '../client-internals.ts'
 import { ensureDirectory, nodeNameOf, parentPathOf, readNode } from '../nodes/directory.ts'
 import { hasHiddenPasswords, lastingAcl } from '../nodes/existing-acl.ts'
 import { unlessAborted } from '../session/cancellation.ts'

@@ -5,7 +5,7 @@
 // stays pending for too long, the waiter permanently skips all waiters that are queued at that moment.
 
 import { type Acl, retries, type TimerHandle, type TransactionOperation, type ZooKeeper } from '@tskeeper/client'
-import { expectingErrors, layouts } from '../argument-rules.ts'
+import { expectingErrors, layouts } from '../client-internals.ts'
 import { childPath, ensureDirectory, listDirectory } from '../nodes/directory.ts'
 import { raceWithSignal, unlessAborted } from '../session/cancellation.ts'
 import { watchNode } from '../session/shared-watch.ts'

@@ -5,11 +5,12 @@
 // applied, and the next handler starts only after the acknowledgement's reply.
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks, failureReasonText, loggerOf, type Rule, rules } from '../argument-rules.ts'
-import { combineAbortSignals, isCausedByAbort } from '../lock/lease-loss-signal.ts'
+import { failureReasonText, type Rule, rules } from '../argument-rules.ts'
+import { checks, loggerOf } from '../client-internals.ts'
 import { nodeNameOf } from '../nodes/directory.ts'
 import { handlerBackoffMs, repeatAcrossSessions } from '../session/background-loop.ts'
 import { Cancellation, pause, unlessAborted, untilAborted } from '../session/cancellation.ts'
+import { combineAbortSignals, isCausedByAbort } from '../session/lease-loss-signal.ts'
 import { isClientTerminated, isQuotaOrMemoryError, isSessionExpiredError } from '../session/retry.ts'
 import { runWithTimeLimit, TIME_LIMIT_RULE } from '../session/time-limit.ts'
 import { QUEUE_OPTION_HINTS } from './attempts.ts'

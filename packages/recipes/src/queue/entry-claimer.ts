@@ -14,12 +14,11 @@ import {
   type TransactionOperation,
   type ZooKeeper,
 } from '@tskeeper/client'
-import { checks, expectingErrors, layouts, loggerOf } from '../argument-rules.ts'
-import { untilDoneOrAborted } from '../lock/lease.ts'
+import { checks, expectingErrors, layouts, loggerOf } from '../client-internals.ts'
 import { NodeLease } from '../lock/node-lease.ts'
 import { ensureDirectory, nodeNameOf, readNode, rootClientOf } from '../nodes/directory.ts'
 import { handlerBackoffMs } from '../session/background-loop.ts'
-import { Cancellation, EventLoopTurn, unlessAborted } from '../session/cancellation.ts'
+import { Cancellation, EventLoopTurn, unlessAborted, untilDoneOrAborted } from '../session/cancellation.ts'
 import { backOffUntilConnected, isQuotaOrMemoryError, isSessionExpiredError, isTransientError } from '../session/retry.ts'
 import { untilDoneOrSessionMayHaveExpired } from '../session/session-monitor.ts'
 import { type WatchedValue, watchValue } from '../session/shared-watch.ts'

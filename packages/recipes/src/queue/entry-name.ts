@@ -1,6 +1,6 @@
 // The names of queue entries. They are described in `layouts`, which the console shares.
 
-import { type checks, layouts } from '../argument-rules.ts'
+import { type checks, layouts } from '../client-internals.ts'
 
 export type EntryName = checks.layouts.EntryName
 export const RANK_MAX: number = layouts.RANK_MAX

@@ -5,7 +5,7 @@
 // And a job that could not be moved also keeps its position, where it could use up a rate. So it waits as if it were at the queue's end.
 
 import type { ZooKeeper } from '@tskeeper/client'
-import { layouts } from '../argument-rules.ts'
+import { layouts } from '../client-internals.ts'
 import type { QueueBacklog } from './backlog.ts'
 import type { CrashIsolation } from './crash-isolation.ts'
 import { compareEntries, type EntryName } from './entry-name.ts'

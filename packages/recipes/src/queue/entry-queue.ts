@@ -1,7 +1,8 @@
 // The common part of the three queues. They differ in the rank of an entry, and in the time from which clients may take it.
 
 import { type Acl, type DataInput, isZooKeeperError, OPEN_ACL, type ZooKeeper } from '@tskeeper/client'
-import { checks, copiedDataRule, layouts } from '../argument-rules.ts'
+import { copiedDataRule } from '../argument-rules.ts'
+import { checks, layouts } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { validateRecipePath } from '../nodes/directory.ts'
 import { type WaitOptions, withCancellation, withRecipeTimeout } from '../session/cancellation.ts'

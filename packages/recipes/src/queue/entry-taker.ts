@@ -13,11 +13,10 @@
 // In a queue with limits only the first waiter claims, because the limits admit one transaction at a time.
 
 import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
-import { checks, layouts } from '../argument-rules.ts'
-import { untilDoneOrAborted } from '../lock/lease.ts'
+import { checks, layouts } from '../client-internals.ts'
 import { ensureDirectory, makeContainerCollectable } from '../nodes/directory.ts'
 import { recheckIntervalMs } from '../session/background-loop.ts'
-import { unlessAborted } from '../session/cancellation.ts'
+import { unlessAborted, untilDoneOrAborted } from '../session/cancellation.ts'
 import { coalesceReads } from '../session/coalesce-reads.ts'
 import { backOffUntilConnected, isQuotaOrMemoryError, isSessionExpiredError, untilConnected } from '../session/retry.ts'
 import { watchChildren } from '../session/shared-watch.ts'

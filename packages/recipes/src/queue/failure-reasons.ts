@@ -2,7 +2,7 @@
 // belongs to the application, and a child node would keep kazoo from deleting it.
 
 import { decodeText, isZooKeeperError, retries, type Stat, type ZooKeeper } from '@tskeeper/client'
-import { layouts, loggerOf } from '../argument-rules.ts'
+import { layouts, loggerOf } from '../client-internals.ts'
 import { childPath, listDirectory, readNode } from '../nodes/directory.ts'
 import { type EntryName, entryNameBeforeFailure, parseEntryName } from './entry-name.ts'
 

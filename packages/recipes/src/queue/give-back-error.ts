@@ -1,6 +1,7 @@
 // The errors with which a handler ends a job without using up an attempt.
 
-import { checks, rules } from '../argument-rules.ts'
+import { rules } from '../argument-rules.ts'
+import { checks } from '../client-internals.ts'
 import { RANK_MAX } from './entry-name.ts'
 
 /** A job that is given back never runs out of attempts, so it must not return at once. */

@@ -1,7 +1,7 @@
 // Lists the waiting, delayed and running jobs of a queue without taking them.
 
 import { decodeText, isZooKeeperError, type NodeValue, ZooKeeperError } from '@tskeeper/client'
-import { checks, layouts } from '../argument-rules.ts'
+import { checks, layouts } from '../client-internals.ts'
 import { nodeNameOf, readNode } from '../nodes/directory.ts'
 import { withRecipeTimeout } from '../session/cancellation.ts'
 import { claimCountOf } from './attempts.ts'

@@ -23,7 +23,7 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { checks, expectingErrors, layouts } from '../argument-rules.ts'
+import { checks, expectingErrors, layouts } from '../client-internals.ts'
 import { ensureDirectory, readNode, rootClientOf } from '../nodes/directory.ts'
 import { nearestAcl } from '../nodes/existing-acl.ts'
 import { LostWrite, writeAtMostOnce } from '../nodes/lost-write.ts'

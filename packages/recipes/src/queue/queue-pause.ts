@@ -1,7 +1,7 @@
 // Pauses a queue for all consumers. A pause is the node `<queue>/_tskeeper_paused`: see `queue-setting.ts`.
 
 import { type Acl, isZooKeeperError, READ_ACL, type ZooKeeper } from '@tskeeper/client'
-import { checks, layouts } from '../argument-rules.ts'
+import { checks, layouts } from '../client-internals.ts'
 import { writeUnlessNodeReplaced } from '../nodes/guarded-write.ts'
 import { createAtMostOnce } from '../nodes/lost-write.ts'
 import { createPersistentAtMostOnce } from '../nodes/persistent.ts'

@@ -4,7 +4,7 @@
 // events before later replies, so the result is as new as that listing, without a request for each job.
 
 import { type Acl, isZooKeeperError, OPEN_ACL, type Stat, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks } from '../argument-rules.ts'
+import { checks } from '../client-internals.ts'
 import { rootClientOf } from '../nodes/directory.ts'
 import { hasHiddenPasswords, nearestAcl } from '../nodes/existing-acl.ts'
 import { recheckIntervalMs, sleepWhileOpen } from '../session/background-loop.ts'

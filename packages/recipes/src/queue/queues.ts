@@ -2,9 +2,7 @@ import { type DataInput, type ZooKeeper, ZooKeeperError } from '@tskeeper/client
 import {
   ACL_OPTION_RULES,
   checkRecipeArguments,
-  checks,
   countRule,
-  layouts,
   OPTIONS_ITERATOR_SIGNATURE,
   type OptionRuleTable,
   type Rule,
@@ -12,6 +10,7 @@ import {
   WAIT_METHOD_SIGNATURE,
   waitOptionsRule,
 } from '../argument-rules.ts'
+import { checks, layouts } from '../client-internals.ts'
 import { type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 import { coalesceReads } from '../session/coalesce-reads.ts'
 import { QUEUE_OPTION_HINTS } from './attempts.ts'

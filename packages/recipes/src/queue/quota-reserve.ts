@@ -7,7 +7,7 @@
 // it creates and deletes, and a batch of entries can exceed the quota.
 
 import { type Acl, isZooKeeperError, makeUuid, Perm, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks, layouts } from '../argument-rules.ts'
+import { checks, layouts } from '../client-internals.ts'
 import { childPath, createInDirectory, isContainer, listDirectory, parentPathOf, rootClientOf } from '../nodes/directory.ts'
 import { deleteGuaranteed } from '../nodes/protected-create.ts'
 import { unlessAborted } from '../session/cancellation.ts'

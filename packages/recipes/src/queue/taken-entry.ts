@@ -10,15 +10,13 @@ import {
 } from '@tskeeper/client'
 import {
   CLEANUP_METHOD_SIGNATURE,
-  checks,
-  expectingErrors,
   failureReasonText,
-  layouts,
   type Rule,
   rules,
   WAIT_METHOD_SIGNATURE,
   waitOptionsRule,
 } from '../argument-rules.ts'
+import { checks, expectingErrors, layouts } from '../client-internals.ts'
 import { leaseAsJson } from '../lock/lease.ts'
 import type { NodeLease } from '../lock/node-lease.ts'
 import { childPath, ensureDirectory, parentPathOf } from '../nodes/directory.ts'

@@ -4,7 +4,7 @@
 // empty, and goes back to polling at the first event. While a limit is reached, the entries do not matter, so it sends no requests.
 
 import type { ZooKeeper } from '@tskeeper/client'
-import { layouts } from '../argument-rules.ts'
+import { layouts } from '../client-internals.ts'
 import { recheckIntervalMs } from '../session/background-loop.ts'
 import { retryInSession } from '../session/retry.ts'
 import { retainQueueView, watchBacklog } from './backlog-cache.ts'

@@ -1,12 +1,13 @@
-import { type Acl, decodeText, encodeJson, TransactionError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { ACL_OPTION_RULES, checkRecipeArguments, checks, expectingErrors, loggerOf, rules } from '../argument-rules.ts'
+import { type Acl, decodeText, TransactionError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { ACL_OPTION_RULES, checkRecipeArguments, rules } from '../argument-rules.ts'
+import { checks, expectingErrors, layouts, loggerOf } from '../client-internals.ts'
 import type { Lease } from '../lock/lease.ts'
-import { combineAbortSignals, isCausedByAbort } from '../lock/lease-loss-signal.ts'
 import { Lock } from '../lock/lock.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { readNode, validateRecipePath } from '../nodes/directory.ts'
 import { handlerBackoffMs, logLoopFailure, repeatAcrossSessions } from '../session/background-loop.ts'
 import { Cancellation, pause, unlessAborted } from '../session/cancellation.ts'
+import { combineAbortSignals, isCausedByAbort } from '../session/lease-loss-signal.ts'
 import { retryInSession } from '../session/retry.ts'
 import { runWithTimeLimit, TIME_LIMIT_RULE } from '../session/time-limit.ts'
 
@@ -46,13 +47,7 @@ export interface Period {
   readonly fencingToken: bigint
 }
 
-/** The data of `<path>/record`. */
-interface PeriodRecord {
-  /** No period up to this time runs again. */
-  readonly timeMs: number
-  /** The next period's time, including its jitter, as the recording instance computed it. Lets a successor detect a changed schedule. */
-  readonly nextMs: number | null
-}
+type PeriodRecord = checks.layouts.ScheduleRecord
 
 /** Writes the job's `PeriodRecord`. `nextMs` defaults to the schedule's next period. */
 type Recorder = (timeMs: number, nextMs?: number | null) => Promise<void>
@@ -72,7 +67,7 @@ const OPTIONS = rules.options<ScheduledJobOptions>(
       rules.duration(
         rules.rule(
           'a whole number of milliseconds above 0, or a function such as (after) => cron.nextRun(after)',
-          (value) => typeof value === 'function' || (isTime(value) && value > 0),
+          (value) => typeof value === 'function' || (layouts.isScheduleTime(value) && value > 0),
         ),
       ),
     ),
@@ -127,7 +122,7 @@ export class ScheduledJob {
     this.#makesUp = options.missed === 'make-up'
     this.#timeoutMs = options.timeoutMs
     this.#acl = aclFromOptions(options)
-    this.#recordPath = `${path}/record`
+    this.#recordPath = `${path}/${layouts.SCHEDULE_RECORD_NODE}`
   }
 
   /**
@@ -333,8 +328,8 @@ export class ScheduledJob {
     if (next === null) return null
     if (rules.isPromise(next)) Promise.resolve(next).catch(() => undefined)
     const nextMs = Math.ceil(Number(next))
-    if (isTime(nextMs) && nextMs > afterMs) return nextMs
-    const result = isTime(nextMs) ? dateOf(nextMs).toISOString() : rules.formatValue(next)
+    if (layouts.isScheduleTime(nextMs) && nextMs > afterMs) return nextMs
+    const result = layouts.isScheduleTime(nextMs) ? dateOf(nextMs).toISOString() : rules.formatValue(next)
     const message = `the schedule of ${this.path} returned ${result} for ${dateOf(afterMs).toISOString()}; it must return a later time, or null to end`
     throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
   }
@@ -352,21 +347,22 @@ export class ScheduledJob {
     const path = this.#recordPath
     const node = await readNode(this.#zk, path, signal)
     if (node === null) return null
-    const { timeMs, nextMs } = parseFields(decodeText(node.data))
-    if (!isTime(timeMs)) {
+    const record = layouts.parseScheduleRecord(decodeText(node.data))
+    if (record === null) {
       throw new ZooKeeperError('BAD_ARGUMENTS', `${path} is not the record of a scheduled job: delete it, or use another path`, {
         path,
       })
     }
+    const { timeMs } = record
     if (timeMs > this.#zk.runtime.clock.nowMs() + LATE_MS) {
       loggerOf(this.#zk).error(`${path} is ahead of this clock: no period runs until after ${dateOf(timeMs).toISOString()}`)
     }
-    return { timeMs, nextMs: isTime(nextMs) ? nextMs : null }
+    return record
   }
 
   /** Writes the record if the lease's node still exists. Repeating that after a lost reply is harmless. */
   async #write(timeMs: number, lease: Lease, shutdown: AbortSignal, nextMs = this.#peek(timeMs)): Promise<void> {
-    const data = encodeJson({ timeMs, nextMs } satisfies PeriodRecord)
+    const data = layouts.scheduleRecordText({ timeMs, nextMs })
     const fenced = () => this.#zk.transaction().check(lease.path, -1)
     const writing = retryInSession(this.#zk, null, async () => {
       try {
@@ -385,17 +381,4 @@ export class ScheduledJob {
 function dateOf(timeMs: number): Date {
   // oxlint-disable-next-line no-restricted-globals -- converts a time, and reads no clock
   return new Date(timeMs)
-}
-
-/** Whether a value is a whole number of milliseconds that a `Date` can hold. */
-function isTime(value: unknown): value is number {
-  return Number.isInteger(value) && !Number.isNaN(dateOf(value as number).getTime())
-}
-
-function parseFields(text: string): Readonly<Record<string, unknown>> {
-  try {
-    return Object(JSON.parse(text))
-  } catch {
-    return {}
-  }
 }

@@ -278,3 +278,12 @@ export function awaitCleanup(zk: ZooKeeper, what: string, options: CleanupOption
   const waiting = withCancellation(zk, `waiting for ${what}`, options, (signal) => unlessAborted(signal, cleanup))
   return internalChecks.withCallerFrames(waiting)
 }
+
+/** Waits for a cleanup such as a release, but returns without an error when the signal is aborted. */
+export async function untilDoneOrAborted(signal: AbortSignal, work: Promise<unknown>): Promise<void> {
+  try {
+    await unlessAborted(signal, work)
+  } catch (error) {
+    if (!signal.aborted) throw error
+  }
+}

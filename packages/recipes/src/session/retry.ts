@@ -2,7 +2,7 @@
 // transactions) must find out for themselves whether they took effect.
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks, expectingErrors } from '../argument-rules.ts'
+import { checks, expectingErrors } from '../client-internals.ts'
 import { pause, unlessAborted } from './cancellation.ts'
 
 /** The delay after the first failure. It doubles up to PAUSE_MS_MAX. */

@@ -3,7 +3,7 @@
 // so recipes always act on fresh data.
 
 import { isZooKeeperError, type NodeValue, type Stat, type WatchOptions, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks } from '../argument-rules.ts'
+import { checks } from '../client-internals.ts'
 import { promiseWaiterCount } from './cancellation.ts'
 import { retryInSession } from './retry.ts'
 

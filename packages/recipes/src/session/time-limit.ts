@@ -2,8 +2,8 @@
 
 import { afterDeadline, type TimerHandle, whenAborted, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { type Rule, rules } from '../argument-rules.ts'
-import { combineAbortSignals, isCausedByAbort } from '../lock/lease-loss-signal.ts'
 import { cancellationOf, jobHandlerSignals, unlessAborted } from './cancellation.ts'
+import { combineAbortSignals, isCausedByAbort } from './lease-loss-signal.ts'
 
 /** The time that a handler gets to clean up after its time limit. */
 const GRACE_MS = 2_000

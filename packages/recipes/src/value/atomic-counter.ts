@@ -3,12 +3,12 @@ import {
   ACL_OPTION_RULES,
   CLEANUP_METHOD_SIGNATURE,
   checkRecipeArguments,
-  checks,
   rules,
   WAIT_METHOD_SIGNATURE,
   WAIT_OPTIONS_RULE,
   waitOptionsRule,
 } from '../argument-rules.ts'
+import { checks } from '../client-internals.ts'
 import type { AccessOptions } from '../nodes/acl-options.ts'
 import { type CleanupOptions, type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 import { AtomicValue } from './atomic-value.ts'

@@ -13,15 +13,14 @@ import {
   ACL_OPTION_RULES,
   CLEANUP_METHOD_SIGNATURE,
   checkRecipeArguments,
-  checks,
   codecRule,
-  expectingErrors,
   notPromiseRule,
   rules,
   WAIT_METHOD_SIGNATURE,
   WAIT_OPTIONS_RULE,
   waitOptionsRule,
 } from '../argument-rules.ts'
+import { checks, expectingErrors } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { createEphemeral } from '../nodes/create-ephemeral.ts'
 import { childPath, isContainer, pinOrWarn, readNode, rootClientOf, validateRecipePath } from '../nodes/directory.ts'

@@ -1,5 +1,6 @@
 import { decodeJson, decodeText, encodeJson, encodeText, ZooKeeperError } from '@tskeeper/client'
-import { checks, failureReasonText, type Rule, rules, stringLikeRule } from '../argument-rules.ts'
+import { failureReasonText, type Rule, rules, stringLikeRule } from '../argument-rules.ts'
+import { checks } from '../client-internals.ts'
 
 /** Converts between a value and a node's data. */
 export interface Codec<T> {

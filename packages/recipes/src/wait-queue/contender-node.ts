@@ -4,7 +4,7 @@
 // release wakes one client and not all.
 
 import { type Acl, type CreatedNode, type DataInput, ZooKeeper } from '@tskeeper/client'
-import { checks, layouts } from '../argument-rules.ts'
+import { checks, layouts } from '../client-internals.ts'
 import { childPath, nodeNameOf } from '../nodes/directory.ts'
 import { childrenOrEmpty, createProtected, deleteOwnEphemeralWithinSessionTimeout } from '../nodes/protected-create.ts'
 import { raceWithSignal, unlessAborted, type WaitQueueSummary } from '../session/cancellation.ts'

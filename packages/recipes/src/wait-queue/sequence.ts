@@ -1,6 +1,7 @@
 // The numbers of sequential nodes, for programs. Unlike the functions in `layouts`, these check their arguments.
 
-import { checks, layouts, rules } from '../argument-rules.ts'
+import { rules } from '../argument-rules.ts'
+import { checks, layouts } from '../client-internals.ts'
 
 const SEQUENCE = rules.number('a number from parseSequence')
 

@@ -2,6 +2,7 @@
 // before an upgrade or a switch from Apache's server, whose admin port asks only the root's ACL.
 
 import { type Identity, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
+import { hasMaskedPasswordHash } from '@tskeeper/protocol'
 import { addressText, shownText } from '@tskeeper/protocol/basics'
 import { type Acl, childPath, Perm } from '@tskeeper/protocol/server'
 import { permsNeededOnNode } from '@tskeeper/server/internal/security/auth/whole-tree-access'
@@ -14,7 +15,6 @@ import { readCredentials } from '../../connect/credentials.ts'
 import { connectTo, preflightTls } from '../../connect/session.ts'
 import { type EnsembleInfo, isServing, type MemberInfo, softwareVersionOf } from '../../survey/ensemble-info.ts'
 import { queryAdminFields } from '../../survey/query-member.ts'
-import { hasMaskedPasswordHash } from '../../text/acl-text.ts'
 import { type DoctorCheck, type Finding, skippedCheckFinding } from '../finding.ts'
 
 /** Bounds the load. Programs close their nodes near the root, where the search begins. */

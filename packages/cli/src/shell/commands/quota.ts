@@ -1,7 +1,7 @@
 // setquota, listquota and delquota. A quota is stored in two special nodes: see text/quota-text.ts.
 
 import { decodeText, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
-import { type Acl, childPath, OPEN_ACL, parentPath } from '@tskeeper/protocol'
+import { type Acl, childPath, hasMaskedPasswordHash, OPEN_ACL, parentPath } from '@tskeeper/protocol'
 import { parseJavaInteger } from '@tskeeper/protocol/basics'
 import { type OptionSpec, parserError } from '../../command/option-parser.ts'
 import { ShellError } from '../../command/shell-error.ts'
@@ -9,7 +9,6 @@ import type { NodeRef } from '../../subtree/copy-plan.ts'
 import { dryRun } from '../../subtree/dry-run.ts'
 import { absolutePathUnder } from '../../subtree/node-record.ts'
 import { walkTree } from '../../subtree/tree-walk.ts'
-import { hasMaskedPasswordHash } from '../../text/acl-text.ts'
 import type { JsonValue } from '../../text/json-values.ts'
 import {
   formatQuotaLimits,

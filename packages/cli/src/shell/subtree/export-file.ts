@@ -9,7 +9,7 @@ import { shownText } from '@tskeeper/protocol/basics'
 import { TextError, textLines } from '@tskeeper/storage/disk/text-file'
 import { isUnreadable, replaceFile, TIME_STAMP, UnreadableFileError } from '../../command/replace-file.ts'
 import { ShellError } from '../../command/shell-error.ts'
-import { type NodeRecord, recordFromJson, recordToJson } from '../../subtree/node-record.ts'
+import { type NodeRecord, recordFromJson, recordLine } from '../../subtree/node-record.ts'
 import type { CommandContext } from '../command.ts'
 import { openInput, toShellFileError } from '../input.ts'
 
@@ -24,7 +24,7 @@ export async function* streamedLines(records: AsyncIterable<NodeRecord>): AsyncG
   try {
     for await (const record of records) {
       hasBegun = true
-      yield JSON.stringify(recordToJson(record))
+      yield recordLine(record)
     }
   } catch (error) {
     if (hasBegun) yield JSON.stringify({ error: { code: 'BAD_EXPORT', message: 'The export is incomplete', path: null } })

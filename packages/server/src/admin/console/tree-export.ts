@@ -1,7 +1,16 @@
 // Exports a subtree as JSON Lines, parents first, in the format that the shell's `import` reads.
 
 import { NodeField, TreeWalk } from '@tskeeper/core'
-import { formatAcl, OPEN_ACL, ownerTtlMs, parentPath, ReservedPath, withoutTemporaryEntries } from '@tskeeper/protocol/server'
+import { exportLine } from '@tskeeper/history/export-line'
+import {
+  type Acl,
+  hasMaskedPasswordHash,
+  OPEN_ACL,
+  ownerTtlMs,
+  parentPath,
+  ReservedPath,
+  withoutTemporaryEntries,
+} from '@tskeeper/protocol/server'
 import { Refused } from './refused-error.ts'
 import type { TreeReader } from './tree-reader.ts'
 import type { TreeSearchDeps } from './tree-search.ts'
@@ -47,9 +56,16 @@ export async function* exportTree(top: string, { tree, reader, pause, ended }: T
       }
       const acl = exportedAcl(reader, node, path)
       const counter = tree.nodes.getInt(node, NodeField.PERSISTED_CVERSION)
-      const isImplied = counter <= tree.nodes.getInt(node, NodeField.CHILD_COUNT)
-      const fields = { ...dataFields(tree.data(node)), ...kindFields(tree, node), acl, ...(isImplied ? {} : { counter }) }
-      text += `${JSON.stringify({ path: path.slice(prefixLength) || '/', ...fields })}\n`
+      const kind = tree.nodes.kind(node)
+      const line = exportLine({
+        path: path.slice(prefixLength) || '/',
+        data: tree.data(node),
+        isEphemeral: kind === NodeField.KIND_EPHEMERAL,
+        ttlMs: kind === NodeField.KIND_TTL ? ownerTtlMs(tree.nodes.getLong(node, NodeField.STORED_OWNER)) : null,
+        acl,
+        counter: counter > tree.nodes.getInt(node, NodeField.CHILD_COUNT) ? counter : null,
+      })
+      text += `${line}\n`
       walk.advance()
       if (text.length < CHUNK_LENGTH) continue
       yield text
@@ -68,31 +84,16 @@ function requireStillVisible(reader: TreeReader, top: string, path: string): voi
     throw new Refused('not allowed', 'The right to read these nodes was withdrawn during the export.')
 }
 
-function exportedAcl(reader: TreeReader, node: number, path: string): string[] {
+function exportedAcl(reader: TreeReader, node: number, path: string): readonly Acl[] {
   const advice = 'Under "Reading as", add a user who has that permission, or the super user.'
   if (!reader.mayRead(node))
     throw new Refused('not allowed', `The export would be incomplete: the ACL of ${path} does not let you read it. ${advice}`)
   const acl = withoutTemporaryEntries(reader.acl(node))
-  if (acl.some(({ scheme, id }) => scheme === 'digest' && id.endsWith(':x')))
+  if (acl.some(hasMaskedPasswordHash))
     throw new Refused(
       'not allowed',
       `Exporting the ACL of ${path} needs the admin permission. ${advice} The command "tskeeper export -noacl" omits the ACLs.`,
     )
   // Everybody may access a node with an empty ACL, which servers reject.
-  return (acl.length === 0 ? OPEN_ACL : acl).map(formatAcl)
-}
-
-function kindFields({ nodes }: TreeSearchDeps['tree'], node: number): object {
-  const kind = nodes.kind(node)
-  if (kind === NodeField.KIND_TTL) return { ttlMs: ownerTtlMs(nodes.getLong(node, NodeField.STORED_OWNER)) }
-  return kind === NodeField.KIND_EPHEMERAL ? { kind: 'ephemeral' } : {}
-}
-
-function dataFields(data: Uint8Array | null): object {
-  if (data === null) return { data: null, encoding: null }
-  try {
-    return { data: new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(data), encoding: 'utf8' }
-  } catch {
-    return { data: Buffer.from(data.buffer).toString('base64'), encoding: 'base64' }
-  }
+  return acl.length === 0 ? OPEN_ACL : acl
 }

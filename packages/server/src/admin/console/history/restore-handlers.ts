@@ -12,6 +12,8 @@ import {
   nameBeforeFailure,
   PAUSE_NODE,
   parseEntryName,
+  recogniseScheduleRecord,
+  SCHEDULE_RECORD_NODE,
 } from '@tskeeper/protocol/layouts'
 import { baseName, DELIBERATELY_OPEN_ACL, isOpenAcl, Perm, parentPath, withoutTemporaryEntries } from '@tskeeper/protocol/server'
 import type { ChangePlace, NodeReply, RestorationReply, VersionReply } from '../api.ts'
@@ -91,7 +93,7 @@ export function restoreHandlers(deps: ConsoleDeps, members: MemberQueryClient, e
 /** Says what restoring the data does to a queue or a schedule; null for other nodes. */
 function effectOf(path: string, data: Uint8Array | null, isDeleted: boolean): string | null {
   const [name, parent] = [baseName(path), parentPath(path)]
-  if (name === 'record' && /^\{"timeMs":\d+,"nextMs":/.test(Buffer.from(data?.subarray(0, 64) ?? []).toString()))
+  if (name === SCHEDULE_RECORD_NODE && recogniseScheduleRecord(Buffer.from(data?.subarray(0, 64) ?? []).toString()) !== null)
     return `This sets the schedule ${parent} back, so the jobs of the periods since then may run again.`
   if (name === LIMITS_NODE) return `If ${parent} is a queue, this sets its limits for all workers.`
   if (!isDeleted) return null

@@ -3,19 +3,20 @@
 // The reply to the write names such containers (see the protocol's `pin-request.ts`). So all other writes cost no further request and
 // settle in order, and a server without the extension causes no pin. The leader keeps the container while it waits for the pin.
 
-import { type Acl, childPath, Op, PIN_NAME, READ_ACL, withoutTemporaryEntries } from '@tskeeper/protocol'
+import { type Acl, childPath, hasMaskedPasswordHash, Op, PIN_NAME, READ_ACL, withoutTemporaryEntries } from '@tskeeper/protocol'
 import { whenAborted } from '../abort-listeners.ts'
+import { PRECEDES_CLOSE_OPTION } from '../connection/request.ts'
 import { afterChange, type ErrorCode, isZooKeeperError, ZooKeeperError } from '../errors.ts'
+import { type MultiOp, multi } from '../operations/multi-operations.ts'
+import type { Operation } from '../operations/operation.ts'
+import { exists, getAcl } from '../operations/read-operations.ts'
+import { create2, type SetDataBody, setData } from '../operations/write-operations.ts'
 import type { TransactionResult } from '../results.ts'
 import { afterDeadline } from '../runtime/deadline.ts'
-import { type Operation, PRECEDES_CLOSE_OPTION } from '../session/request.ts'
 import type { Session } from '../session/session.ts'
 import type { Stat } from '../stat.ts'
-import { type MultiOp, multi } from './multi-operations.ts'
 import { pinAdvice, untilPinned } from './pin-refusals.ts'
-import { exists, getAcl } from './read-operations.ts'
 import { abortableSleep, type CallLimits } from './retry-loop.ts'
-import { create2, type SetDataBody, setData } from './write-operations.ts'
 
 /** What a write needs to add pins. */
 export interface PinContext {
@@ -137,7 +138,7 @@ async function createPin(session: Session, { path, serverPath }: Container, isDe
 async function pinAcl(session: Session, path: string, serverPath: string): Promise<readonly Acl[]> {
   try {
     const { acl } = await session.request(getAcl, path, serverPath, undefined, null, PIN_OPTIONS)
-    const isMasked = acl.some(({ scheme, id }) => scheme === 'digest' && id.endsWith(':x'))
+    const isMasked = acl.some(hasMaskedPasswordHash)
     return isMasked ? READ_ACL : withoutTemporaryEntries(acl)
   } catch (error) {
     if (isZooKeeperError(error, 'NO_AUTH')) return READ_ACL

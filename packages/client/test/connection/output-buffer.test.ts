@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { OutputBuffer } from '../../src/session/output-buffer.ts'
+import { OutputBuffer } from '../../src/connection/output-buffer.ts'
 
 test('copies of frames of any size keep their bytes through later frames and flushes', async () => {
   const frames = fc.array(fc.tuple(fc.uint8Array({ maxLength: 1_500, size: 'max' }), fc.boolean()), {

@@ -1,13 +1,13 @@
 import { PIN_NAME } from '@tskeeper/protocol'
 import { isZooKeeperError, ZooKeeperError } from '../errors.ts'
-import type { Requester } from '../operations/requester.ts'
 import { addWatch, removeWatches } from '../operations/watch-operations.ts'
 import type { OperationOptions, RemoveWatchesOptions } from '../options.ts'
 import type { Session } from '../session/session.ts'
 import { isConnectedState, isFinalState } from '../state.ts'
-import { type EventPathMapper, identityPathMapper } from './event-path-mapper.ts'
-import { type MissedValueFn, missedValueCallbacks } from './missed-events.ts'
-import type { PersistentWatchMode, WatchFn, WatchHandle, WatchKind } from './watch-event.ts'
+import { type EventPathMapper, identityPathMapper } from '../watch/event-path-mapper.ts'
+import { type MissedValueFn, missedValueCallbacks } from '../watch/missed-events.ts'
+import type { PersistentWatchMode, WatchFn, WatchHandle, WatchKind } from '../watch/watch-event.ts'
+import type { Requester } from './requester.ts'
 
 const PIN_SUFFIX = `/${PIN_NAME}`
 

@@ -1,10 +1,10 @@
 import { whenAborted } from '../abort-listeners.ts'
+import { normalizeDeadlineMs } from '../argument-values.ts'
+import { type RequestOptions, WRITE_GUARD_OPTION, type WriteGuardWithServerPath } from '../connection/request.ts'
 import { afterChange, isZooKeeperError, ZooKeeperError } from '../errors.ts'
 import type { OperationOptions, RetryPolicy } from '../options.ts'
 import { retries } from '../retry.ts'
 import type { ClientRuntime } from '../runtime/runtime.ts'
-import { type RequestOptions, WRITE_GUARD_OPTION, type WriteGuardWithServerPath } from '../session/request.ts'
-import { normalizeDeadlineMs } from './arguments.ts'
 
 /** The client settings that retries need. */
 export interface RetryContext {

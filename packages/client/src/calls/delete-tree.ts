@@ -1,12 +1,12 @@
 import { childPath, ErrorCode, Op } from '@tskeeper/protocol'
+import { badArgumentsError } from '../argument-values.ts'
 import { afterChange, errorFromWire, isZooKeeperError, TransactionError } from '../errors.ts'
+import { checkOnlyMulti } from '../operations/multi-operations.ts'
+import { getChildrenWithPin } from '../operations/read-operations.ts'
+import { deleteNode } from '../operations/write-operations.ts'
 import type { OperationOptions } from '../options.ts'
 import type { Session } from '../session/session.ts'
-import { badArgumentsError } from './arguments.ts'
-import { checkOnlyMulti } from './multi-operations.ts'
-import { getChildrenWithPin } from './read-operations.ts'
 import { CallLimits, type RetryContext, withRetries, writeMayHaveApplied } from './retry-loop.ts'
-import { deleteNode } from './write-operations.ts'
 
 /** The most requests that a recursive delete has in flight. */
 const BATCH = 500

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { ManualTime } from '../../../../tests/support/manual-time.ts'
 import { JointLease } from '../../src/lock/joint-lease.ts'
-import { LeaseLossSignal } from '../../src/lock/lease-loss-signal.ts'
 import { NodeLease } from '../../src/lock/node-lease.ts'
+import { LeaseLossSignal } from '../../src/session/lease-loss-signal.ts'
 import { manualClient } from '../support/manual-client.ts'
 
 test('reading the signal checks for a loss and notifies its listeners', () => {

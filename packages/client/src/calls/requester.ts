@@ -1,11 +1,11 @@
+import { invalidPathErrorOrNull } from '../argument-values.ts'
 import { isExpectingErrors, withCallerFrames } from '../caller-stack.ts'
 import type { Chroot } from '../chroot.ts'
+import type { Operation } from '../operations/operation.ts'
 import type { OperationOptions, WatchOptions } from '../options.ts'
 import { retries } from '../retry.ts'
-import type { Operation } from '../session/request.ts'
 import type { Session } from '../session/session.ts'
 import { type EventPathMapper, identityPathMapper } from '../watch/event-path-mapper.ts'
-import { invalidPathErrorOrNull } from './arguments.ts'
 import { type RetryContext, retryPolicyOf, withRetries } from './retry-loop.ts'
 
 /** Turns API calls into requests: validates the path, prepends the chroot, and retries according to the call's options. */

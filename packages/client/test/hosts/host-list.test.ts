@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { HostPort } from '../../src/connect-string.ts'
-import { HostList } from '../../src/servers/host-list.ts'
+import { HostList } from '../../src/hosts/host-list.ts'
 import { VirtualWorld } from '../virtual-world.ts'
 
 function hosts(...names: string[]): HostPort[] {

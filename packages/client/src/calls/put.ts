@@ -4,12 +4,12 @@
 
 import { type Acl, ErrorCode, Perm } from '@tskeeper/protocol'
 import { hexText } from '@tskeeper/protocol/basics'
+import { badArgumentsError } from '../argument-values.ts'
 import { expectingErrors } from '../caller-stack.ts'
 import { afterChange, errorFromWire, isZooKeeperError, type ZooKeeperError } from '../errors.ts'
 import type { CreateMode, CreateOptions } from '../options.ts'
 import type { FoundNode, NodeDescription, WriteGuard } from '../recipe-hooks.ts'
 import type { Stat } from '../stat.ts'
-import { badArgumentsError } from './arguments.ts'
 import { EARLIER_ATTEMPT_MAY_HAVE_APPLIED_TEXT } from './retry-loop.ts'
 
 /** Alternates between `set` and `create` until one succeeds, because other clients may create and delete the node meanwhile. */

@@ -4,15 +4,15 @@
 
 import { childPath, ErrorCode, Op, PIN_NAME } from '@tskeeper/protocol'
 import { errorFromWire, isZooKeeperError, TransactionError } from '../errors.ts'
+import { type MultiOp, multi, transactionError } from '../operations/multi-operations.ts'
+import { exists } from '../operations/read-operations.ts'
+import { deleteNode } from '../operations/write-operations.ts'
 import type { OperationOptions } from '../options.ts'
 import type { TransactionResult } from '../results.ts'
 import type { Session } from '../session/session.ts'
-import { type MultiOp, multi, transactionError } from './multi-operations.ts'
 import { isPresent } from './pin-refusals.ts'
 import { pinningMulti } from './pinning-writes.ts'
-import { exists } from './read-operations.ts'
 import { CallLimits, type RetryContext } from './retry-loop.ts'
-import { deleteNode } from './write-operations.ts'
 
 type Deletion = MultiOp & { readonly op: typeof Op.delete; readonly version: number }
 

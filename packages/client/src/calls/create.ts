@@ -1,13 +1,13 @@
 import { CreateMode, parentPath } from '@tskeeper/protocol'
+import { aclOrDefault, checkCreatePath, createFlagsAndTtl, dataBytes, isSequentialCreateMode } from '../argument-values.ts'
 import type { Chroot } from '../chroot.ts'
 import type { DataInput } from '../data-encoding.ts'
 import { afterChange, isZooKeeperError } from '../errors.ts'
+import { type CreateBody, create2, createContainer, createTtl } from '../operations/write-operations.ts'
 import type { CreateOptions, OperationOptions } from '../options.ts'
 import type { CreatedNode } from '../results.ts'
 import type { Session } from '../session/session.ts'
-import { aclOrDefault, checkCreatePath, createFlagsAndTtl, dataBytes, isSequentialCreateMode } from './arguments.ts'
 import { writeMayHaveApplied } from './retry-loop.ts'
-import { type CreateBody, create2, createContainer, createTtl } from './write-operations.ts'
 
 /** The validated arguments of a create. */
 export interface PreparedCreate {

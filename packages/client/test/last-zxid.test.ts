@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { LastZxid } from '../../src/session/last-zxid.ts'
+import { LastZxid } from '../src/last-zxid.ts'
 
 function noted(...zxids: bigint[]): bigint {
   const last = new LastZxid()

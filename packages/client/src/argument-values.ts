@@ -1,10 +1,10 @@
 // Validates argument values before the client sends a request. `argument-rules.ts` has already checked their types.
 
 import { type Acl, CreateMode as Flags, OPEN_ACL, validatePath } from '@tskeeper/protocol'
-import type { DataInput } from '../data-encoding.ts'
-import { encodeText } from '../data-encoding.ts'
-import { ZooKeeperError } from '../errors.ts'
-import type { CreateMode } from '../options.ts'
+import type { DataInput } from './data-encoding.ts'
+import { encodeText } from './data-encoding.ts'
+import { ZooKeeperError } from './errors.ts'
+import type { CreateMode } from './options.ts'
 
 const TTL_MS_MAX = 1_099_511_627_775
 const NO_BYTES = new Uint8Array(0)

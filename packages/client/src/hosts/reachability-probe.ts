@@ -12,7 +12,7 @@
 import { formatHost, type HostPort } from '../connect-string.ts'
 import { afterDeadline } from '../runtime/deadline.ts'
 import type { ClientRuntime, TimerHandle } from '../runtime/runtime.ts'
-import type { Transport, TransportTarget } from '../transport/transport.ts'
+import { DIRECT_CONNECT, type Transport, type TransportTarget } from '../transport/transport.ts'
 import { AddressResolver } from './address-resolver.ts'
 import type { HostList } from './host-list.ts'
 import { shuffled } from './shuffled.ts'
@@ -28,12 +28,6 @@ const FIRST_WITNESS_COUNT = 2
 const WITNESS_OPEN_MS_MAX = 500
 /** Long enough for TCP to repeat a lost SYN, which it does after a second. */
 const VERDICT_MS = 1_250
-
-/**
- * A transport that opens real TCP connections repeats its `connect` under this key, so that a copy with another `connect` does not count.
- * A custom transport may tunnel, or demand TLS. The symbol is global for the simulator's transport.
- */
-export const DIRECT_CONNECT: symbol = Symbol.for('tskeeper.directConnect')
 
 export function canProbeThrough(transport: Transport): boolean {
   return Reflect.get(transport, DIRECT_CONNECT) === transport.connect

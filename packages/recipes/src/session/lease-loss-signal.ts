@@ -1,5 +1,5 @@
 import { isZooKeeperError, whenAborted, ZooKeeperError } from '@tskeeper/client'
-import { checks } from '../argument-rules.ts'
+import { checks } from '../client-internals.ts'
 
 const CHECK_LOSS = Symbol('look')
 

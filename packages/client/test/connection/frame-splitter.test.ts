@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { FrameSplitter } from '../../src/session/frame-splitter.ts'
+import { FrameSplitter } from '../../src/connection/frame-splitter.ts'
 
 /** Concatenates one frame for each payload. */
 function framed(payloads: readonly Uint8Array[]): Uint8Array {

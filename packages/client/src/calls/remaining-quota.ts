@@ -1,7 +1,7 @@
 import { decodeText } from '../data-encoding.ts'
 import { isZooKeeperError } from '../errors.ts'
+import { exists, getData } from '../operations/read-operations.ts'
 import type { Session } from '../session/session.ts'
-import { exists, getData } from './read-operations.ts'
 
 const PATTERNS = {
   nodes: { limit: /countHardLimit=(\d+)/, usage: /count=(\d+)/ },
