@@ -1,16 +1,19 @@
 import { CreateMode } from '@tskeeper/protocol'
 import { NO_BYTES } from '@tskeeper/protocol/basics'
+import { QUEUE_BYTES_MAX } from '@tskeeper/protocol/queues'
 import { prepareCreateRequest } from './calls/create.ts'
 import type { PersistentWatches } from './calls/persistent-watches.ts'
 import { ProtectedCreate } from './calls/protected-create.ts'
 import { remainingQuota } from './calls/remaining-quota.ts'
 import type { Chroot } from './chroot.ts'
 import { type RequestOptions, WRITE_GUARD_OPTION } from './connection/request.ts'
+import { claimJobs, claimOps, type QueueReading, readQueue } from './operations/queue-operations.ts'
 import { getChildren } from './operations/read-operations.ts'
 import { removeWatches } from './operations/watch-operations.ts'
 import { createContainer, deleteNode } from './operations/write-operations.ts'
 import { RECIPE_HOOKS_KEY, type RecipeHooks } from './recipe-hooks.ts'
 import type { Session } from './session/session.ts'
+import type { Waker } from './watch/waker.ts'
 import type { WatchKind } from './watch/watch-event.ts'
 
 /** `removeWatches` with a no-op fallback, so that the session reports no lost connection when ZooKeeper 3.4 rejects the operation. */
@@ -19,6 +22,11 @@ const removeIfPossible: typeof removeWatches = { ...removeWatches, substitute: a
 /** Gives a client its `RecipeHooks`. */
 export function installRecipeHooks(client: object, session: Session, chroot: Chroot, watches: PersistentWatches): void {
   const { mapPaths } = watches
+  /** Errors are ignored: after a lost connection or NO_WATCHER, the server's watch is gone anyway. */
+  const removeOnServer = (path: string, serverPath: string): void => {
+    if (session.canRemoveWatches(serverPath))
+      session.request<WatchKind, undefined>(removeIfPossible, path, serverPath, 'any').catch(() => undefined)
+  }
   const hooks: RecipeHooks = {
     name: session.settings.name,
     recipeTimeoutMs: session.settings.recipeTimeoutMs,
@@ -59,9 +67,31 @@ export function installRecipeHooks(client: object, session: Session, chroot: Chr
     forgetWatch: (path, watch) => {
       const serverPath = chroot.toServer(path)
       session.watches.table.removeOneShot(mapPaths(watch), serverPath)
-      // Errors of the removal are ignored: after a lost connection or NO_WATCHER, the server's watch is gone anyway.
-      if (session.canRemoveWatches(serverPath))
-        session.request<WatchKind, undefined>(removeIfPossible, path, serverPath, 'any').catch(() => undefined)
+      removeOnServer(path, serverPath)
+    },
+    readQueue: <Answer>(entries: string, read: object) => {
+      // Half is left for the names of the next jobs.
+      const body = { read, bytesMax: Math.min(QUEUE_BYTES_MAX, Math.floor(session.settings.maxReplyBytes / 2)) }
+      return session.request(readQueue, entries, chroot.toServer(entries), body) as Promise<QueueReading<Answer>>
+    },
+    claimJobs: (entries, request, acl) =>
+      session.request(claimJobs, null, '', claimOps(chroot.path, entries, request, acl)),
+    listenInLine: (path, wake) => {
+      const serverPath = chroot.toServer(path)
+      const stop = (isLeaving: boolean): void => {
+        session.watches.table.removeOneShot(waker, serverPath)
+        stopListening()
+        if (isLeaving) removeOnServer(path, serverPath)
+      }
+      const waker: Waker = () => {
+        stop(false)
+        wake()
+      }
+      waker.isWaker = true
+      // A new connection must not renew the watch: its server would report the missing node as deleted.
+      const stopListening = session.stateEmitter.onChange(waker)
+      session.watches.table.add('children', false, serverPath, waker)
+      return stop
     },
     quotaRoom: (path, unit = 'nodes') => remainingQuota(session, chroot.toServer(path), unit),
     knowsRequestLimit: () => session.knowsRequestLimit,

@@ -1,8 +1,10 @@
 // Calls that only the recipes and our commands need. They are not methods of the client, where they could collide with those of a subclass.
 
 import type { Acl } from '@tskeeper/protocol'
+import type { ClaimRequest, JobQuery, Look } from '@tskeeper/protocol/queues'
 import type { DataInput } from './data-encoding.ts'
 import type { ZooKeeperError } from './errors.ts'
+import type { GrantedJob, QueueReading } from './operations/queue-operations.ts'
 import type { OperationOptions } from './options.ts'
 import type { AclValue, CreatedNode } from './results.ts'
 import type { Stat } from './stat.ts'
@@ -65,7 +67,18 @@ interface LockRequests {
   deleteEphemeral(guard: WriteGuard): Promise<void>
 }
 
-export interface RecipeHooks extends LockRequests {
+/** The requests of the queue extension. `entries` is a queue's directory of entries, whose path is known to be valid. */
+interface QueueRequests {
+  readQueue<Answer>(entries: string, read: JobQuery | Look): Promise<QueueReading<Answer>>
+  claimJobs(entries: string, request: ClaimRequest, acl: readonly Acl[]): Promise<GrantedJob[]>
+  /**
+   * Calls `wake` once, when the member wakes this client's place in the line at `path`, or the connection ends. The returned function
+   * cancels that, and with `isLeaving` also tells the member.
+   */
+  listenInLine(path: string, wake: () => void): (isLeaving: boolean) => void
+}
+
+export interface RecipeHooks extends LockRequests, QueueRequests {
   /** `ClientOptions.name`, or an empty string. */
   readonly name: string
   /** `ClientOptions.recipeTimeoutMs`, or null. */
@@ -114,6 +127,9 @@ const NEEDED: Readonly<Record<Exclude<keyof RecipeHooks, 'addsPins'>, true>> = {
   justRead: true,
   forgetWatch: true,
   quotaRoom: true,
+  readQueue: true,
+  claimJobs: true,
+  listenInLine: true,
 }
 
 /** The first hook that a client lacks, as one of another release or a hand-made copy may. Null if it has all. */

@@ -153,7 +153,7 @@ export { ephemeralsOwnedBy, type NodeWalkRange, nodesBelow, PointInTimeWalk } fr
 export { CHANGE_COST_IN_NODE_VISITS, NODE_VISITS_PER_TIME_SLICE } from './tree/read-operations.ts'
 export type { TreeChangeListener } from './tree/tree-interfaces.ts'
 export { TreeWalk } from './tree/tree-walk.ts'
-export type { MemoryHeadroom, Requester, TooLongTransaction } from './txn/change-preparer.ts'
+export type { MemoryHeadroom, MultiContext, Requester, TooLongTransaction } from './txn/change-preparer.ts'
 export { ClickHouseKeeperPreparer, KEEPER_EXTENSIONS_IDENTITY } from './txn/keeper/keeper-preparer.ts'
 export { countMultiOps, estimateMultiOps, firstEphemeralOpIndex, opsLoggedAsOtherType, skipMultiOp } from './txn/multi-layout.ts'
 export { TransactionPreparer } from './txn/preparer.ts'

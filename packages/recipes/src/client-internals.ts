@@ -6,5 +6,7 @@ export { checks }
 export const expectingErrors: typeof checks.expectingErrors = checks.expectingErrors
 /** The description of the recipes' nodes, which `tskeeper locks` and the console share. */
 export const layouts: typeof checks.layouts = checks.layouts
+/** The index of a queue and the choice of its jobs, which the servers share. */
+export const queues: typeof checks.queues = checks.queues
 /** Returns the client's logger, guarded against exceptions. Recipes must log only through it. */
 export const loggerOf: typeof checks.loggerOf = checks.loggerOf

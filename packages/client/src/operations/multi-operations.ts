@@ -9,6 +9,7 @@ import {
   writeExpectedStat,
   writeMultiHeader,
 } from '@tskeeper/protocol'
+import { QUEUE_MARKER } from '@tskeeper/protocol/queues'
 import { type ErrorCode, errorCodeOf, errorFromWire, TransactionError, withoutFrames } from '../errors.ts'
 import type { ReadResult, TransactionResult } from '../results.ts'
 import { readStat } from '../stat.ts'
@@ -125,7 +126,9 @@ function readTransaction(input: ByteReader, request: RequestContent<readonly Mul
       continue
     }
     const result = readResult(input, header.type)
-    if (result.type !== RESULT_TYPES[multiOp.op]) throw misplaced(header.type, input)
+    // The leader turns the create of a job whose key is taken into a check.
+    const isDuplicate = result.type === 'check' && Object(request.body.at(-1)).version === QUEUE_MARKER
+    if (result.type !== RESULT_TYPES[multiOp.op] && !isDuplicate) throw misplaced(header.type, input)
     results.push(result)
   }
   checkCount(request.body, results.length + wireCodes.length, input)

@@ -81,11 +81,16 @@ export interface PreparerOptions {
   readonly memory?: MemoryHeadroom
   /** Checks reconfig requests. Only the leader of an ensemble has one; other servers refuse such requests. */
   readonly reconfigAuthority?: ReconfigValidator
+  /** Returns the request to prepare in place of a multi. All checks apply to the result, so no rewrite can corrupt the tree. */
+  readonly rewriteMulti?: (input: ByteReader, changes: MultiContext) => ByteReader
   /** Called when a request exceeds a soft or hard quota. */
   readonly onQuotaExcess: (excess: QuotaViolation) => void
   /** Called when a request is refused because its transaction would exceed `TransactionPreparer.transactionBytesMax`. */
   readonly onTooLong?: (refused: TooLongTransaction) => void
 }
+
+/** The pending view, and the transaction that is being prepared. */
+export type MultiContext = Pick<ChangePreparer, 'view' | 'zxid' | 'timeMs' | 'findNode' | 'isAllowed'>
 
 /** The memory that the process may still allocate. */
 export interface MemoryHeadroom {

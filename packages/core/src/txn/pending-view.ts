@@ -120,6 +120,17 @@ export class PendingTreeView {
     return this.find(tree.parentHash, path, start, length)
   }
 
+  /** Visits the nodes that the transactions after `zxid` create, change or delete, each with the zxid of its change, in no order. */
+  visitChanges(zxid: number, visit: (node: number, zxid: number) => void): void {
+    for (let i = this.queueSize - 1; i >= 0; i--) {
+      const at = (this.queueHead + i) & (this.queueNodes.length - 1)
+      if ((this.queueZxids[at] as number) <= zxid) break
+      visit(this.queueNodes[at] as number, this.queueZxids[at] as number)
+    }
+    for (const [owner, endZxid] of this.ends)
+      if (endZxid > zxid) for (const node of this.tree.ephemerals.numbersOf(owner)) if (node !== 0) visit(node, endZxid)
+  }
+
   /** The root's pending record, or the tree's root. */
   root(): number {
     return this.findPending(ROOT_HASH, NO_PATH, 0, 0) || this.tree.root

@@ -107,7 +107,7 @@ export class TransactionPreparer {
     this.writeHeader(Op.multi, cxid, out)
     let code: number
     try {
-      code = yield* this.multis.writeInSteps(input, out, changesPerStep(this.database.tree))
+      code = yield* this.multis.writeInSteps(this.rewritten(input), out, changesPerStep(this.database.tree))
     } catch (error) {
       code = codeOfUnreadable(error)
     }
@@ -202,7 +202,7 @@ export class TransactionPreparer {
         return this.changes.writeSetAcl(input, out)
       case Op.multi:
         this.writeHeader(op, cxid, out)
-        return this.multis.write(input, out)
+        return this.multis.write(this.rewritten(input), out)
       case Op.reconfig:
         this.writeHeader(op, cxid, out)
         return this.prepareReconfig(input, out)
@@ -211,6 +211,10 @@ export class TransactionPreparer {
         this.writeHeader(Op.multi, cxid, out)
         return this.keeper.writeAlone(op, input, out)
     }
+  }
+
+  private rewritten(multi: ByteReader): ByteReader {
+    return this.options.rewriteMulti?.(multi, this.changes) ?? multi
   }
 
   // --- reconfig --------------------------------------------------------------------------------

@@ -26,6 +26,8 @@ export const PAUSE_NODE = '_tskeeper_paused'
 export const LIMITS_NODE = '_tskeeper_limits'
 /** The persistent child that consumers write with each claim while the queue has limits. */
 export const ADMISSIONS_NODE = '_tskeeper_admissions'
+/** The child that a claim creates and deletes in its entry, whose `cversion` so counts the attempts. */
+export const ATTEMPT_NODE = '_tskeeper_attempt'
 /** The jobs of kazoo's `Queue` and of Curator's queues, which are children of the queue itself. */
 export const FLAT_JOB: RegExp = /^(?:entry-\d{3}-|queue-.*|qn-)\d{10}$/s
 
@@ -60,7 +62,7 @@ export function keyPrefix(key: string): string {
 
 /** The `keyPrefix` in a name, or null. */
 export function keyPrefixOf(name: string): string | null {
-  return /key=[^=]*=/.exec(name)?.[0] ?? null
+  return name.includes('=') ? (/key=[^=]*=/.exec(name)?.[0] ?? null) : null
 }
 
 /** The `firstName` that an entry of a dead-letter queue had in its own queue. Null if it was put there directly. */
@@ -142,6 +144,11 @@ export function parseEntryName(name: string): EntryName | null {
   const [prefix = '', attempts = 0, retryAtMs = 0] = RETRY.exec(name) ?? []
   const firstName = name.slice(prefix.length)
   return { name, rank: Number(rank), sequence, firstName, attempts: Number(attempts), retryAtMs: Number(retryAtMs) }
+}
+
+/** How often an entry has been claimed since it was created or renamed. Undoing a claim raises its `aversion`. */
+export function claimCountOf(stat: { readonly cversion: number; readonly aversion: number }): number {
+  return (stat.cversion >> 1) - stat.aversion
 }
 
 /** The time from which an entry may be taken. With `isRankTime`, as in a delay queue, its rank counts as a time. */

@@ -1,5 +1,5 @@
 import { ChildrenSnapshot } from '../cache/children-mirror.ts'
-import { firstIndex } from '../state/sorted-list.ts'
+import { queues } from '../client-internals.ts'
 import { decodeInstance, type ServiceInstance } from './service-instance.ts'
 
 /** Each single insertion moves the rest of the list, so more changes than this are sorted in together. */
@@ -40,6 +40,6 @@ export class InstanceList<P> {
 
   /** The index of the first instance whose id is not less than `id`. */
   #indexOf(id: string): number {
-    return firstIndex(this.#sorted.length, (index) => (this.#sorted[index]?.id ?? id) >= id)
+    return queues.firstIndex(this.#sorted.length, (index) => (this.#sorted[index]?.id ?? id) >= id)
   }
 }

@@ -1,4 +1,4 @@
-// Gives a client the entries of a queue, at a cost that does not grow with their number.
+// Gives a client the entries of a queue whose servers keep no index, at a cost that does not grow with their number.
 //
 // A short queue is listed each time. A long one is listed once, and then followed with a persistent watch. Its events are only
 // collected. `read` asks for the Stat of the directory, and applies the events that arrived before the reply. A server sends events
@@ -9,18 +9,17 @@
 // children that were created or deleted. If the events do not add up to the Stat, the view lists the directory again.
 
 import { isZooKeeperError, retries, type Stat, type WatchEvent, type WatchHandle, type ZooKeeper } from '@tskeeper/client'
-import { checks, expectingErrors } from '../client-internals.ts'
+import { checks, expectingErrors, layouts, queues } from '../client-internals.ts'
 import { listDirectory, nodeNameOf, parentPathOf, rootClientOf } from '../nodes/directory.ts'
 import { sleepWhileOpen } from '../session/background-loop.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { isSessionExpiredError, isTransientError, retryAcrossSessions } from '../session/retry.ts'
 import { watchChildren } from '../session/shared-watch.ts'
-import { QueueBacklog } from './backlog.ts'
 
 /** From this size on, a queue is cached in a `QueueView`. Listing a shorter queue is cheaper than watching other consumers' claims. */
 const WATCHED_QUEUE_SIZE_MIN = 100
 /** The largest backlog that has been measured. */
-const BACKLOG_TESTED_MAX = 200_000
+export const BACKLOG_TESTED_MAX = 200_000
 /** Warn when all entry names together exceed this: half of a client's default reply limit. Queues with long keys reach it first. */
 const NAME_LENGTH_MAX = 32 * 1024 * 1024
 /** An unused `QueueView` is discarded after one to two times this period. */
@@ -28,9 +27,14 @@ const UNUSED_MS = 120_000
 /** A `QueueView` removes its watch once its buffered events outnumber its entries by this much, because listing again is then cheaper. */
 const EVENTS_SPARE = 1_000
 
+type JobIndex = checks.queues.JobIndex
+
+/** A queue's entries, and the names of its claims, which the index gets only when it is used. `claims` is null if their directory is missing. */
+export type QueueListing = readonly [index: JobIndex, claims: readonly string[] | null]
+
 interface Listing {
-  readonly result: Promise<QueueBacklog>
-  next?: Promise<QueueBacklog>
+  readonly result: Promise<JobIndex>
+  next?: Promise<JobIndex>
 }
 
 /** The cached listings of long queues, by client and by path on the server. */
@@ -50,7 +54,7 @@ const clientsWithoutWatches = new WeakSet<ZooKeeper>()
 const WITHOUT_RETRY = { retry: retries.none }
 
 /** The entries of a queue, at least as new as the call. They change with later calls, so use them before the next `await`. */
-export async function readBacklog(zk: ZooKeeper, directory: string, signal: AbortSignal | null): Promise<QueueBacklog> {
+export async function readBacklog(zk: ZooKeeper, directory: string, signal: AbortSignal | null): Promise<JobIndex> {
   const view = viewOf(zk, directory)
   if (view !== undefined) return await unlessAborted(signal, view.read())
   const lists = listsOfClient.get(rootClientOf(zk)) ?? new Map<string, Listing>()
@@ -69,12 +73,23 @@ export async function readBacklog(zk: ZooKeeper, directory: string, signal: Abor
   return await result
 }
 
+export async function readListing(zk: ZooKeeper, queue: string, signal: AbortSignal | null): Promise<QueueListing> {
+  // Await both together. If both failed and were awaited in sequence, the second would be an unhandled rejection.
+  const [claims, index] = await Promise.all([
+    retryAcrossSessions(zk, signal, () => zk.children(`${queue}/${layouts.CLAIMS_DIRECTORY}`)).catch((error: unknown) =>
+      isZooKeeperError(error, 'NO_NODE') ? null : Promise.reject(error),
+    ),
+    readBacklog(zk, `${queue}/${layouts.ENTRIES_DIRECTORY}`, signal),
+  ])
+  return [index, claims]
+}
+
 /** Like `readBacklog`, with a promise that settles when the entries may have changed. Null if the directory is missing. */
 export async function watchBacklog(
   zk: ZooKeeper,
   directory: string,
   signal: AbortSignal,
-): Promise<{ readonly value: QueueBacklog; readonly changed: Promise<void>; readonly mayMissChanges: boolean } | null> {
+): Promise<{ readonly value: JobIndex; readonly changed: Promise<void>; readonly mayMissChanges: boolean } | null> {
   const view = viewOf(zk, directory)
   if (view !== undefined) {
     const { changed } = view
@@ -108,9 +123,9 @@ function viewOf(zk: ZooKeeper, directory: string): QueueView | undefined {
 }
 
 /** Builds a backlog from entry names. For a long queue, also creates a `QueueView` that later calls reuse. */
-function backlogOf(zk: ZooKeeper, directory: string, names: readonly string[]): QueueBacklog {
-  const backlog = new QueueBacklog()
-  backlog.replace(names)
+function backlogOf(zk: ZooKeeper, directory: string, names: readonly string[]): JobIndex {
+  const backlog = new queues.JobIndex()
+  backlog.setEntries(names)
   warnIfQueueTooLong(zk, directory, backlog.size, backlog.nameLength)
   const root = rootClientOf(zk)
   if (backlog.size < WATCHED_QUEUE_SIZE_MIN || clientsWithoutWatches.has(root) || viewOf(zk, directory) !== undefined)
@@ -125,7 +140,7 @@ function backlogOf(zk: ZooKeeper, directory: string, names: readonly string[]): 
 class QueueView {
   readonly #zk: ZooKeeper
   readonly #directory: string
-  readonly #backlog: QueueBacklog
+  readonly #backlog: JobIndex
   readonly #end = new AbortController()
   #watch: WatchHandle | null = null
   /** The directory's Stat when `#backlog` was last updated. Null if the directory is missing; undefined if later events may be lost. */
@@ -134,11 +149,11 @@ class QueueView {
   isUsed = true
   /** The update that is under way, and the one that later callers share. */
   #updating: Promise<unknown> | null = null
-  #next: Promise<QueueBacklog> | null = null
+  #next: Promise<JobIndex> | null = null
   #changed: Promise<void> | null = null
   #wake: () => void = () => {}
 
-  constructor(zk: ZooKeeper, directory: string, backlog: QueueBacklog, onEnd: () => void) {
+  constructor(zk: ZooKeeper, directory: string, backlog: JobIndex, onEnd: () => void) {
     this.#zk = zk
     this.#directory = directory
     this.#backlog = backlog
@@ -155,7 +170,7 @@ class QueueView {
   }
 
   /** Sends its request before it returns, unless an update is under way. */
-  read(): Promise<QueueBacklog> {
+  read(): Promise<JobIndex> {
     this.isUsed = true
     if (this.#next !== null) return this.#next
     if (this.#updating !== null) {
@@ -206,7 +221,7 @@ class QueueView {
   }
 
   #load(names: readonly string[], stat: Stat | null): void {
-    this.#backlog.replace(names)
+    this.#backlog.setEntries(names)
     this.#takeEventsUntil(stat)
     if (this.#watch !== null) this.#stat = stat
   }

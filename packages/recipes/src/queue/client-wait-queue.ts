@@ -1,4 +1,4 @@
-// The wait queue of a queue's clients: idle consumers, and consumers or producers that have lost a race.
+// The wait queue of a queue's clients whose servers lack the extension: idle consumers, and consumers or producers that have lost a race.
 //
 // It uses the node layout of `Lock`, but is only an optimisation that saves requests: claims and version checks
 // keep the queue correct in any order. So a waiter does not rely on the clients ahead of it, which may be dead, frozen or far away. If work
@@ -6,7 +6,7 @@
 
 import { type Acl, retries, type TimerHandle, type TransactionOperation, type ZooKeeper } from '@tskeeper/client'
 import { expectingErrors, layouts } from '../client-internals.ts'
-import { childPath, ensureDirectory, listDirectory } from '../nodes/directory.ts'
+import { childPath, listDirectory } from '../nodes/directory.ts'
 import { raceWithSignal, unlessAborted } from '../session/cancellation.ts'
 import { watchNode } from '../session/shared-watch.ts'
 import { type ContenderNode, createContender, deleteContender, sortWaitQueue } from '../wait-queue/contender-node.ts'
@@ -20,10 +20,6 @@ const GRACE_MS = 200
 const TURN_FACTOR = 3
 /** The lower bound of time estimates. Shorter measurements reflect event loop delays rather than network latency. */
 const ESTIMATE_MS_MIN = 8
-/** A consumer gets two turns to claim the entries that others leave to it, which covers a lost race, and at least this long. */
-const PATIENCE_MS_MIN = 100
-/** How many passed waiters a client remembers when it passes more. */
-const PASSED_MAX = 1_000
 
 /** Tells a waiter whether those ahead of it leave work undone. */
 export interface WorkProbe {
@@ -39,29 +35,12 @@ export interface Place {
   readonly behind: readonly SequentialName[]
 }
 
-interface Joining {
-  readonly acl: readonly Acl[]
-  /** How many entries a consumer will claim. */
-  readonly wants?: number
-  /** Called when the requests are sent, so that the caller can add reads to their round trip. */
-  readonly onSent?: () => void
-}
-
-/** How many entries a waiter will claim. One for a waiter whose name does not tell. */
-export function wantsOf({ name }: SequentialName): number {
-  return Number(/-wants-(\d{1,3})-/.exec(name)?.[1] ?? 1)
-}
-
 /** A client's view of one wait queue. */
 export class ClientWaitQueue {
-  /** Whether to join the wait queue before attempting an operation. The caller sets it after losing a race; joining clears it. */
-  isContended = false
   /** Whether this client may delete its nodes here. Null if unknown. */
   mayLeave: boolean | null = null
   /** The names of the waiters' nodes that this client no longer waits for. */
   passed: ReadonlySet<string> = new Set()
-  /** Since when this client has left entries to each waiter, and when it last did so. */
-  yielded: { readonly sinceMs: ReadonlyMap<string, number>; readonly atMs: number } | null = null
   readonly #zk: ZooKeeper
   readonly #directory: string
   /** The number of this client's latest node. */
@@ -72,20 +51,16 @@ export class ClientWaitQueue {
     this.#directory = directory
   }
 
-  async join({ acl, wants, onSent }: Joining, signal: AbortSignal | null): Promise<Waiter> {
+  /** With `listsAlong`, the first `place` needs no round trip of its own. */
+  async join(acl: readonly Acl[], signal: AbortSignal | null, listsAlong = true): Promise<Waiter> {
     const [zk, directory, previous] = [this.#zk, this.#directory, this.#sequence]
-    const [isContended, beganMs] = [this.isContended, zk.runtime.clock.monotonicMs()]
-    this.isContended = false
-    // Create the directory first. Consumers that start together on a backlog all find it missing, and then each fail one write, not two.
-    if (isContended && previous === null) await ensureDirectory(zk, directory, acl, signal).catch(() => undefined)
-    const kind = wants === undefined ? layouts.LOCK_MARKER : `wants-${wants}-${layouts.LOCK_MARKER}`
+    const beganMs = zk.runtime.clock.monotonicMs()
     let listing: Promise<readonly string[]> | null = null
     const listAlong = (): void => {
       listing = expectingErrors(() => zk.children(directory, { retry: retries.none })).catch(() => [])
-      onSent?.()
     }
-    const options = { directory, kind, kinds: [layouts.LOCK_MARKER], data: '', acl }
-    const contender = await createContender(zk, options, signal, wants === undefined ? undefined : listAlong)
+    const options = { directory, kind: layouts.LOCK_MARKER, kinds: [layouts.LOCK_MARKER], data: '', acl }
+    const contender = await createContender(zk, options, signal, listsAlong ? listAlong : undefined)
     this.#sequence = layouts.parseSequence(contender.name, layouts.LOCK_MARKER)
     return new Waiter(this, contender, listing, beganMs, previous === null || this.#sequence !== previous + 1)
   }
@@ -95,8 +70,6 @@ export class ClientWaitQueue {
 export class Waiter implements Disposable {
   /** Whether other clients may have joined since this client last did. */
   readonly followsOthers: boolean
-  /** Whether this waiter has passed all others, who may be alive and have done the same. */
-  hasPassedAll = false
   readonly #waitQueue: ClientWaitQueue
   readonly #contender: ContenderNode
   /** The child list that was requested with the create, until `place` uses it. */
@@ -105,6 +78,7 @@ export class Waiter implements Disposable {
   readonly #beganMs: number
   /** The estimated duration of one waiter's turn. Null until the first listing. */
   #turnMs: number | null = null
+  #createdMs: number | null = null
   #isGone = false
   #leaving: TimerHandle | null = null
 
@@ -163,22 +137,29 @@ export class Waiter implements Disposable {
   }
 
   /**
-   * Waits for the turn of a client whose work is always pending. It leaves `stayRoundTrips` later, which may be almost one round trip
+   * Waits for the turn of a client whose work is always pending, and returns whether others were ahead. It leaves `stayRoundTrips` later, which may be almost one round trip
    * before its write, because its successor needs a full round trip to be notified and read. Without this overlap, taking turns on
    * high-latency links is twice as slow as racing.
    */
-  async untilTurn(stayRoundTrips: number): Promise<void> {
+  async untilTurn(stayRoundTrips: number): Promise<boolean> {
     const { clock, timers } = this.#contender.zk.runtime
     const listedMs = clock.monotonicMs()
     const ahead = (await this.place(null))?.ahead ?? []
-    if (ahead.length === 0) return
+    if (ahead.length === 0) return false
     const stayMs = Math.max(ESTIMATE_MS_MIN, stayRoundTrips * (clock.monotonicMs() - listedMs))
     await this.waitBehind(ahead, { hasWork: async () => true }, true, null)
-    this.#waitQueue.isContended = true
     this.#leaving = timers.after(stayMs, () => this.leave())
+    return true
   }
 
-  /** Waits until the predecessor leaves, another waiter wakes this one, or all those ahead are passed because they leave work undone. */
+  /** The servers' present time, from the creation of this waiter's node. It errs on the late side. */
+  async serverTimeMs(): Promise<number> {
+    const { zk, path } = this.#contender
+    this.#createdMs ??= (await zk.exists(path).catch(() => null))?.ctime ?? Number.POSITIVE_INFINITY
+    return this.#createdMs + zk.runtime.clock.monotonicMs() - this.#beganMs
+  }
+
+  /** Waits until the predecessor leaves, or all those ahead are passed because they leave work undone. */
   async waitBehind(
     waiters: readonly SequentialName[],
     probe: WorkProbe,
@@ -210,46 +191,11 @@ export class Waiter implements Disposable {
       const expectedCount = Math.min(ahead.length, POLL_MS / turnMs)
       if (!isBusy || rest.length === 0 || ahead.length - rest.length < expectedCount / TURN_FACTOR) {
         this.#waitQueue.passed = present
-        this.hasPassedAll = true
         return
       }
       ahead = rest
       graceMs = Math.min(POLL_MS, ahead.length * turnMs)
     }
-  }
-
-  /**
-   * Call it before leaving entries to the waiters ahead. Passes those that have had their time to claim them, and returns whether there
-   * were any. A client that has not seen the wait queue lately judges the first waiter by the age of its node, unless it was just woken.
-   */
-  async passStalled(ahead: readonly SequentialName[], wasWoken: boolean, signal: AbortSignal): Promise<boolean> {
-    const { zk, options, path } = this.#contender
-    const waitQueue = this.#waitQueue
-    const { yielded } = waitQueue
-    const nowMs = zk.runtime.clock.monotonicMs()
-    const patienceMs = Math.min(POLL_MS, Math.max(PATIENCE_MS_MIN, 2 * (this.#turnMs ?? 0)))
-    const sinceMs = new Map(ahead.map(({ name }) => [name, yielded?.sinceMs.get(name) ?? nowMs]))
-    const stalled = [...sinceMs].filter(([, seenMs]) => nowMs - seenMs > patienceMs).map(([name]) => name)
-    const first = ahead[0]?.name
-    if (first !== undefined && stalled.length === 0 && !wasWoken && (yielded === null || nowMs - yielded.atMs > POLL_MS)) {
-      const statOf = (node: string) =>
-        unlessAborted(
-          signal,
-          zk.exists(node).catch(() => null),
-        )
-      const [theirs, ours] = await Promise.all([statOf(childPath(options.directory, first)), statOf(path)])
-      if (theirs !== null && ours !== null && ours.ctime - theirs.ctime > patienceMs) stalled.push(first)
-    }
-    if (stalled.length === 0) waitQueue.yielded = { sinceMs, atMs: nowMs }
-    else waitQueue.passed = new Set([...[...waitQueue.passed].slice(-PASSED_MAX), ...stalled])
-    return stalled.length > 0
-  }
-
-  /** Wakes the successors of these waiters, by writing to the nodes that they watch. If that fails, they wake one after the other. */
-  wakeSuccessorsOf(waiters: readonly SequentialName[]): void {
-    const { zk, options } = this.#contender
-    for (const { name } of waiters)
-      expectingErrors(() => zk.set(childPath(options.directory, name), '', { retry: retries.none })).catch(() => undefined)
   }
 }
 

@@ -1,25 +1,26 @@
 // The common part of the three queues. They differ in the rank of an entry, and in the time from which clients may take it.
 
-import { type Acl, type DataInput, isZooKeeperError, OPEN_ACL, type ZooKeeper } from '@tskeeper/client'
+import { type Acl, type DataInput, OPEN_ACL, type ZooKeeper } from '@tskeeper/client'
 import { copiedDataRule } from '../argument-rules.ts'
 import { checks, layouts } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { validateRecipePath } from '../nodes/directory.ts'
 import { type WaitOptions, withCancellation, withRecipeTimeout } from '../session/cancellation.ts'
-import { retryAcrossSessions } from '../session/retry.ts'
 import { type Codec, encodeForWrite } from '../value/codec.ts'
-import { Acknowledgements } from './acknowledgements.ts'
-import { readBacklog } from './backlog-cache.ts'
-import { cancelJobs, endDelay, type JobQueue, type JobSelector } from './cancel-jobs.ts'
-import { Consumer, type JobHandler, type ProcessOptions } from './consumer.ts'
-import { EntryClaimer } from './entry-claimer.ts'
+import { Acknowledgements } from './take/acknowledgements.ts'
+import type { QueueListing } from './backlog-cache.ts'
+import { cancelJobs, endDelay, type JobQueue, type JobSelector } from './inspect/cancel-jobs.ts'
+import { Consumer, type JobHandler, type ProcessOptions } from './take/consumer.ts'
+import { EntryClaimer } from './take/entry-claimer.ts'
 import { deduplicationKeyPrefix, type EntryName, entryNamePrefix } from './entry-name.ts'
-import { EntryPicker, type QueueListing } from './entry-picker.ts'
-import { EntryTaker, ONE_SLOT } from './entry-taker.ts'
-import { EntryWriter } from './entry-writer.ts'
+import { QueueExtension } from './queue-extension.ts'
+import { WorkerTerms } from './take/worker-terms.ts'
+import { EntryTaker, ONE_SLOT } from './take/entry-taker.ts'
+import { EntryWriter } from './put/entry-writer.ts'
 import { QueueLimiter } from './queue-limits.ts'
 import { QueuePause } from './queue-pause.ts'
-import type { TakenEntry } from './taken-entry.ts'
+import type { ConsumerSlots } from './take/taker-states.ts'
+import type { TakenEntry } from './take/taken-entry.ts'
 
 /** Options of a queue. */
 export interface QueueOptions<T = NoCodec> extends AccessOptions {
@@ -75,27 +76,25 @@ export class EntryQueue<T = NoCodec> {
   readonly key: string
   readonly pause: QueuePause
   readonly limits: QueueLimiter
-  readonly #picker: EntryPicker
+  readonly extension: QueueExtension
+  /** Whether the rank of an entry is the time from which it may be taken. */
+  readonly isRankTime: boolean
   readonly #attemptsMax: number
-  readonly #entries: string
-  readonly #claims: string
   readonly #acl: readonly Acl[]
   readonly #codec: Codec<T> | undefined
   readonly #claimer: EntryClaimer
   readonly #taker: EntryTaker
   readonly #jobs: JobQueue
 
-  /** With `isRankTime`, the rank of an entry is the time from which it may be taken. */
   constructor(zk: ZooKeeper, path: string, options: QueueOptions<T>, isRankTime = false) {
     this.path = validateRecipePath(path)
     this.zk = zk
     this.key = `${isRankTime} ${path}`
-    this.#picker = new EntryPicker(zk, isRankTime)
+    this.isRankTime = isRankTime
+    this.extension = new QueueExtension(zk, path)
     this.#attemptsMax = options.attemptsMax ?? Number.POSITIVE_INFINITY
-    this.#entries = `${path}/${layouts.ENTRIES_DIRECTORY}`
-    this.#claims = `${path}/${layouts.CLAIMS_DIRECTORY}`
     this.#acl = aclFromOptions(options)
-    this.#jobs = { zk, path: this.path, acl: this.#acl, hasClaimsDirectory: true }
+    this.#jobs = { zk, path: this.path, acl: this.#acl, extension: this.extension, hasClaimsDirectory: true }
     this.#codec = options.codec
     this.pause = new QueuePause(zk, path, this.#acl)
     this.limits = new QueueLimiter(zk, path, this.#acl)
@@ -103,11 +102,11 @@ export class EntryQueue<T = NoCodec> {
       path,
       acl: this.#acl,
       attemptsMax: this.#attemptsMax,
-      picker: this.#picker,
+      terms: new WorkerTerms(zk, isRankTime),
       acknowledgements: new Acknowledgements(zk),
     }
     this.#claimer = new EntryClaimer(zk, source)
-    this.#taker = new EntryTaker(this, source, this.#claimer)
+    this.#taker = new EntryTaker({ ...source, zk, extension: this.extension, pause: this.pause, limits: this.limits }, this.#claimer)
   }
 
   /** The constructor arguments for the dead-letter queue `<path>/failed`. */
@@ -155,7 +154,7 @@ export class EntryQueue<T = NoCodec> {
       acl: this.#acl,
       attemptsMax: this.#attemptsMax,
       list: (signal: AbortSignal) => this.#taker.listAhead(signal),
-      take: this.#taker.take.bind(this.#taker),
+      take: (slots: ConsumerSlots, signal: AbortSignal, ahead: Promise<QueueListing> | null) => this.#taker.take(slots, signal, { ahead }),
       giveBack: (entry: TakenEntry) => this.#claimer.giveBack(entry),
       passOver: this.#claimer.skip.bind(this.#claimer),
       untilMaximumIsSet: (signal: AbortSignal) => this.limits.untilMaximumIsSet(signal),
@@ -167,7 +166,8 @@ export class EntryQueue<T = NoCodec> {
   /** The first entry that may be taken; null if there is none. */
   async poll(options: WaitOptions | undefined): Promise<TakenEntry | null> {
     const what = `asking ${this.path} for an entry`
-    return await withRecipeTimeout(this.zk, what, options, (signal) => this.#taker.poll(signal))
+    const [entry] = await withRecipeTimeout(this.zk, what, options, (signal) => this.#taker.take(ONE_SLOT, signal, { waits: false }))
+    return entry ?? null
   }
 
   async take(options: WaitOptions | undefined): Promise<TakenEntry> {
@@ -184,22 +184,11 @@ export class EntryQueue<T = NoCodec> {
   /** How many entries there are, including those that a client works on. */
   size(options: WaitOptions | undefined): Promise<number> {
     const what = `counting the entries of ${this.path}`
-    return withRecipeTimeout(this.zk, what, options, async (signal) => (await readBacklog(this.zk, this.#entries, signal)).size)
-  }
-
-  async readListing(signal: AbortSignal): Promise<QueueListing> {
-    // Await both together. If both failed and were awaited in sequence, the second would be an unhandled rejection.
-    const [claims, backlog] = await Promise.all([
-      retryAcrossSessions(this.zk, signal, () => this.zk.children(this.#claims)).catch((error: unknown) =>
-        isZooKeeperError(error, 'NO_NODE') ? null : Promise.reject(error),
-      ),
-      readBacklog(this.zk, this.#entries, signal),
-    ])
-    return [backlog, claims]
+    return withRecipeTimeout(this.zk, what, options, (signal) => this.extension.ask({ kind: 'size' }, signal))
   }
 
   /** The time from which consumers may take an entry. */
   dueMs(entry: EntryName): number {
-    return this.#picker.dueMs(entry)
+    return layouts.dueMs(entry, this.isRankTime)
   }
 }

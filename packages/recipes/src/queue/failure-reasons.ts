@@ -34,21 +34,17 @@ function unlessForbidden(error: unknown): null {
   throw error
 }
 
-/**
- * Occasionally deletes orphaned failure reasons, if they outnumber the entries. Only failures add reasons, so a call after each
- * failure bounds the number of orphans.
- */
+/** Sweeps occasionally. Only failures add reasons, so a call after each failure bounds the number of orphans. */
 export async function maybeSweepFailureReasons(zk: ZooKeeper, failedPath: string): Promise<void> {
-  if (zk.runtime.random.next() * FAILURES_PER_SWEEP >= 1) return
-  const count = async (name: string): Promise<number> =>
-    (await zk.exists(`${failedPath}/${name}`).catch(() => null))?.numChildren ?? 0
-  const [reasons, entries] = await Promise.all([count('reasons'), count('entries')])
-  if (reasons > entries) await sweepFailureReasons(zk, failedPath)
+  if (zk.runtime.random.next() * FAILURES_PER_SWEEP < 1) await sweepFailureReasons(zk, failedPath)
 }
 
-/** Deletes the reasons whose entries are gone: kazoo leaves them behind. Never rejects. */
+/** Deletes the reasons whose entries are gone, which kazoo leaves behind, if the reasons outnumber the entries. Never rejects. */
 export async function sweepFailureReasons(zk: ZooKeeper, failedPath: string): Promise<void> {
   try {
+    const count = async (name: string): Promise<number> => (await zk.exists(`${failedPath}/${name}`))?.numChildren ?? 0
+    const [reasonCount, entryCount] = await Promise.all([count('reasons'), count(layouts.ENTRIES_DIRECTORY)])
+    if (reasonCount <= entryCount) return
     // A reason is created together with its entry. So the entries must be listed second.
     const reasons = await listDirectory(zk, `${failedPath}/reasons`, null)
     const entries = (await listDirectory(zk, `${failedPath}/${layouts.ENTRIES_DIRECTORY}`, null)).flatMap(

@@ -1,13 +1,13 @@
 // Limits the running jobs and the rate of a queue, for all consumers together. It uses two children of the queue:
 //
 //   _tskeeper_limits      the limits as JSON. It changes rarely, so consumers watch it (see `queue-setting.ts`)
-//   _tskeeper_admissions  the recent claims (see `rate-log.ts`). Its version fences every transaction that claims entries
+//   _tskeeper_admissions  the recent claims (see the protocol's `rate-log.ts`). Its version fences every transaction that claims entries
 //
 // A consumer reads the admissions, then counts the claims, and works out how many more are allowed. It makes those claims in one transaction
 // with a versioned write of the admissions. So the transaction fails if any consumer has claimed since the reads. Otherwise claims can
 // only have ended meanwhile, and time can only have passed, so the limits still hold when it commits.
 //
-// The only clock that counts is the admissions' mtime. While the rate is used up, no claim advances it. A consumer then sleeps until it
+// Our leader does the same for the claims that it makes. Here, the only clock that counts is the admissions' mtime. While the rate is used up, no claim advances it. A consumer then sleeps until it
 // expects room, and rewrites the node without a claim. A wrong guess costs a request or some time, and never exceeds the rate.
 
 import {
@@ -23,8 +23,8 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { checks, expectingErrors, layouts } from '../client-internals.ts'
-import { ensureDirectory, readNode, rootClientOf } from '../nodes/directory.ts'
+import { checks, expectingErrors, layouts, queues } from '../client-internals.ts'
+import { ensureDirectory, readNode } from '../nodes/directory.ts'
 import { nearestAcl } from '../nodes/existing-acl.ts'
 import { LostWrite, writeAtMostOnce } from '../nodes/lost-write.ts'
 import { unlessAborted } from '../session/cancellation.ts'
@@ -33,7 +33,6 @@ import { watchChildren } from '../session/shared-watch.ts'
 import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
 import { missingQueueError, type SettingWatch, settingAcl, watchSetting } from './queue-setting.ts'
 import { withFreedQuota, withQuotaAdvice } from './quota-reserve.ts'
-import { type ClaimRecord, claimsInWindow, encodeRateLog } from './rate-log.ts'
 
 /** The limits of a queue, for all its consumers together. Null means no limit. */
 export interface QueueLimits {
@@ -55,8 +54,10 @@ export interface Admission {
   readonly changed: Promise<void>
 }
 
-/** For each client, its estimate of the servers' clock minus its own monotonic clock. */
-const clockOffsetsMs = new WeakMap<ZooKeeper, number>()
+/** Guesses the servers' time. It spares a consumer that waits for the rate a write that could only tell it to go on waiting. */
+interface ServerClock {
+  serverTimeMs(): Promise<number>
+}
 
 /** A retry could reorder two reads, or repeat a write. */
 const ONCE = { retry: retries.none }
@@ -92,19 +93,23 @@ export class QueueLimiter {
    * Finds out how many entries may be claimed now. Returns null, usually without a request, if the queue has no limits. `onCounting` is
    * called whenever the request that counts the running jobs has been sent, so that the caller can add reads to its round trip.
    */
-  async admit(signal: AbortSignal, onCounting?: () => void): Promise<Admission | null> {
+  async admit(signal: AbortSignal, clock: ServerClock | null, onCounting?: () => void): Promise<Admission | null> {
     for (let failures = 0; ;) {
       const { value, ended } = this.#watch()
       const limits = await unlessAborted(signal, value)
       if (limits === null) return null
       try {
-        const admission = await unlessAborted(signal, this.#tryAdmit(limits, ended, signal, onCounting))
+        const admission = await unlessAborted(signal, this.#tryAdmit(limits, ended, clock, signal, onCounting))
         if (admission !== null) return admission
       } catch (error) {
         if (isTransientError(error) || isSessionExpiredError(error)) await backOffUntilConnected(this.#zk, signal, ++failures)
         else if (!isLostRace(error)) throw withQuotaAdvice(error, this.#queue, 'count claims toward its limits')
       }
     }
+  }
+
+  warnOfInvalidLimits(): void {
+    checks.warn(`${this.#limits} holds no valid limits, so consumers ignore it: set the limits again`, this.#zk)
   }
 
   /** Asks the servers. */
@@ -124,8 +129,7 @@ export class QueueLimiter {
     const read = async (): Promise<QueueLimits | null> => {
       const node = await readNode(this.#zk, this.#limits, null)
       const limits = limitsIn(node)
-      if (node !== null && limits === null)
-        checks.warn(`${this.#limits} holds no valid limits, so consumers ignore it: set the limits again`, this.#zk)
+      if (node !== null && limits === null) this.warnOfInvalidLimits()
       return limits
     }
     return watchSetting(this.#zk, this.#limits, read, (cause) => {
@@ -136,12 +140,13 @@ export class QueueLimiter {
 
   /** Returns null if it must be called again. */
   async #tryAdmit(
-    { runningMax, rate }: QueueLimits,
+    limits: QueueLimits,
     ended: Promise<void>,
+    clock: ServerClock | null,
     signal: AbortSignal,
     onCounting?: () => void,
   ): Promise<Admission | null> {
-    const zk = this.#zk
+    const [zk, { runningMax, rate }] = [this.#zk, limits]
     // The order matters: the count must include all claims that were made before the admissions got this version.
     const reading = Promise.all([
       zk.getOrNull(this.#admissions, ONCE),
@@ -150,53 +155,31 @@ export class QueueLimiter {
     if (runningMax !== null) onCounting?.()
     const [found, claims] = await reading
     if (found === null) return await this.#createAdmissions(signal)
-    let node: NodeValue = found
-    const slotCount = (runningMax ?? Number.POSITIVE_INFINITY) - (claims?.numChildren ?? 0)
-    if (slotCount <= 0) {
-      const watched = await watchChildren(zk, this.#claims, signal)
-      if (watched === null || watched.value.length < (runningMax ?? 0)) return null
-      return this.#admission(node, [], 0, Number.POSITIVE_INFINITY, Promise.race([ended, watched.changed]))
+    const claimCount = claims?.numChildren ?? 0
+    for (let node: NodeValue = found, hasRewritten = false; ; hasRewritten = true) {
+      const { data, stat } = node
+      const log = { data, mtimeMs: stat.mtime }
+      const { count, waitMs, recent } = queues.roomOf({ isPaused: false, limits, claimCount, log, nowMs: stat.mtime })
+      const fence = (newCount: number): TransactionOperation => {
+        const written = queues.encodeRateLog(recent, rate === null ? 0 : newCount)
+        return { type: 'set', path: this.#admissions, data: written, version: stat.version }
+      }
+      if (count > 0 || hasRewritten) return { count, fence, waitMs, changed: ended }
+      if (!Number.isFinite(waitMs)) {
+        const watched = await watchChildren(zk, this.#claims, signal)
+        if (watched === null || watched.value.length < (runningMax ?? 0)) return null
+        return { count, fence, waitMs, changed: Promise.race([ended, watched.changed]) }
+      }
+      // A guess that lies before the last write is wrong, as after a step of the servers' clock.
+      const ageMs = ((await clock?.serverTimeMs()) ?? Number.POSITIVE_INFINITY) - stat.mtime
+      if (ageMs >= 0 && ageMs < waitMs) return { count, fence, waitMs: waitMs - ageMs, changed: ended }
+      node = await this.#rewrite(node, queues.encodeRateLog(recent, 0))
     }
-    if (rate === null) return this.#admission(node, null, slotCount, 0, ended)
-    for (let hasRewritten = false; ; hasRewritten = true) {
-      const recent = claimsInWindow(node.data, node.stat.mtime, rate.windowMs)
-      const count = Math.max(0, Math.min(slotCount, rate.count - sumOf(recent)))
-      const waitMs = count > 0 ? 0 : (recent[0]?.timeMs ?? 0) + rate.windowMs - this.#guessServerTimeMs(node.stat.mtime)
-      if (count > 0 || waitMs > 0 || hasRewritten) return this.#admission(node, recent, count, Math.max(1, waitMs), ended)
-      node = await this.#rewrite(node, encodeRateLog(recent, 0))
-    }
-  }
-
-  /** `recent` is null for a queue without a rate, whose claims are not recorded. */
-  #admission(
-    { stat: { version } }: NodeValue,
-    recent: readonly ClaimRecord[] | null,
-    count: number,
-    waitMs: number,
-    changed: Promise<void>,
-  ): Admission {
-    const fence = (claimCount: number): TransactionOperation => {
-      const data = encodeRateLog(recent ?? [], recent === null ? 0 : claimCount)
-      return { type: 'set', path: this.#admissions, data, version }
-    }
-    return { count, fence, waitMs, changed }
-  }
-
-  /**
-   * Infinity until the client has rewritten an admissions node, because `mtimeMs` may be of any age. The servers' clock is at least at
-   * `mtimeMs`, which corrects an estimate that a step of that clock or a late reply has left behind.
-   */
-  #guessServerTimeMs(mtimeMs: number): number {
-    const [root, nowMs] = [rootClientOf(this.#zk), this.#zk.runtime.clock.monotonicMs()]
-    const offsetMs = Math.max(mtimeMs - nowMs, clockOffsetsMs.get(root) ?? Number.POSITIVE_INFINITY)
-    clockOffsetsMs.set(root, offsetMs)
-    return nowMs + offsetMs
   }
 
   /** Advances the admissions' mtime to the servers' present time. */
   async #rewrite({ stat: { version } }: NodeValue, data: Uint8Array): Promise<NodeValue> {
     const stat = await expectingErrors(() => this.#zk.set(this.#admissions, data, { ...ONCE, version }))
-    clockOffsetsMs.set(rootClientOf(this.#zk), stat.mtime - this.#zk.runtime.clock.monotonicMs())
     return { data, stat, isNull: false }
   }
 
@@ -210,7 +193,7 @@ export class QueueLimiter {
   }
 
   #admissionsCreation(acl: readonly Acl[]): TransactionOperation {
-    return { type: 'create', path: this.#admissions, data: encodeRateLog([], 0), acl }
+    return { type: 'create', path: this.#admissions, data: queues.encodeRateLog([], 0), acl }
   }
 
   /** Throws if limits would stop a consumer. `acl` is null if it is hidden; its permissions are visible all the same. */
@@ -288,10 +271,6 @@ export class QueueLimiter {
 
 function limitsIn(node: NodeValue | null): QueueLimits | null {
   return node && layouts.parseLimits(decodeText(node.data))
-}
-
-function sumOf(records: readonly ClaimRecord[]): number {
-  return records.reduce((sum, { count }) => sum + count, 0)
 }
 
 /** Whether another client has changed a node between our read and our write. */

@@ -13,9 +13,9 @@ import {
 import { checks, layouts } from '../client-internals.ts'
 import { type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 import { coalesceReads } from '../session/coalesce-reads.ts'
-import { QUEUE_OPTION_HINTS } from './attempts.ts'
-import { type JobSelector } from './cancel-jobs.ts'
-import { CONSUMER_OPTIONS_RULE, type JobHandler, type ProcessOptions } from './consumer.ts'
+import { QUEUE_OPTION_HINTS } from './take/attempts.ts'
+import { type JobSelector } from './inspect/cancel-jobs.ts'
+import { CONSUMER_OPTIONS_RULE, type JobHandler, type ProcessOptions } from './take/consumer.ts'
 import { RANK_MAX } from './entry-name.ts'
 import { EntryQueue, type Job, type NoCodec, type PutOptions, type QueueArguments, type QueueOptions } from './entry-queue.ts'
 import {
@@ -26,10 +26,10 @@ import {
   type JobCounts,
   readOldestFailedJobs,
   type TypedFailedJob,
-} from './job-inspection.ts'
-import { type JobListOptions, type JobState, type ListedJob, listJobs } from './job-listing.ts'
+} from './inspect/job-inspection.ts'
+import { type JobListOptions, type JobState, type ListedJob, listJobs } from './inspect/job-listing.ts'
 import type { QueueLimits } from './queue-limits.ts'
-import type { TakenEntry } from './taken-entry.ts'
+import type { TakenEntry } from './take/taken-entry.ts'
 
 /** Options of `poll` and `size`, which wait for the servers but not for entries. */
 export type PollOptions = WaitOptions

@@ -26,6 +26,8 @@ const SIBLINGS_MAX = 256
 const REFUSALS_MAX = 7
 /** After this many refusals, it no longer expects running jobs to free the quota. */
 const IMPATIENT_FROM = 3
+/** `take` rejects after this many consecutive quota or memory errors during which no other consumer had claimed an entry. */
+const STANDSTILLS_MAX = 3
 
 const enforcesQuotas = new WeakMap<ZooKeeper, boolean>()
 
@@ -129,7 +131,7 @@ function familyOf(queue: string): [main: string, failed: string] {
 }
 
 /** Whether the queue, or a sibling below the same quota, has claims whose release would free quota. `zxids` changes with the claims. */
-export async function claimsSharingQuota(zk: ZooKeeper, queue: string): Promise<{ exist: boolean; zxids: string }> {
+async function claimsSharingQuota(zk: ZooKeeper, queue: string): Promise<{ exist: boolean; zxids: string }> {
   const family = familyOf(queue)
   const parent = parentPathOf(family[0]) || '/'
   const names = Number.isFinite(await remainingNodeQuota(zk, parent)) ? await zk.children(parent).catch(() => []) : []
@@ -139,6 +141,27 @@ export async function claimsSharingQuota(zk: ZooKeeper, queue: string): Promise<
   )
   const used = stats.filter((stat) => stat !== null).filter(({ cversion }) => cversion !== 0)
   return { exist: used.some(({ numChildren }) => numChildren > 0), zxids: used.map(({ pzxid }) => pzxid).join() }
+}
+
+/** Tells a consumer whose claims are refused when to give up: if no other consumer holds, creates or deletes a claim for several tries. */
+export class QuotaStandstill {
+  readonly #zk: ZooKeeper
+  readonly #queue: string
+  #count = 0
+  #zxids = ''
+
+  constructor(zk: ZooKeeper, queue: string) {
+    this.#zk = zk
+    this.#queue = queue
+  }
+
+  /** Call it after each refusal. */
+  async isReached(): Promise<boolean> {
+    const { exist, zxids } = await claimsSharingQuota(this.#zk, this.#queue)
+    this.#count = exist || zxids !== this.#zxids ? 0 : this.#count + 1
+    this.#zxids = zxids
+    return this.#count === STANDSTILLS_MAX
+  }
 }
 
 /**

@@ -12,11 +12,12 @@ import {
   whoAmI,
 } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
+import { endsWithQueueMarker } from '@tskeeper/protocol/queues'
 import { ByteReader, ErrorCode, Op, TXN_HEADER_SIZE, txnSessionId, txnType, utf8Read } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import { redactSecretUserNames } from '../security/auth/digest-provider.ts'
-import { type AuditedChange, type AuditedOperation, auditedChangesOf, isAudited } from './audited-request.ts'
+import { type AuditedChange, type AuditedOperation, auditedChangesOf, isAudited, loggedChangesOf } from './audited-request.ts'
 
 const EPHEMERAL_DELETION: AuditedOperation = {
   operation: 'ephemeralZNodeDeletionOnSessionCloseOrExpire',
@@ -45,7 +46,8 @@ interface AuditedRequest {
   readonly op: number
   readonly xid: number
   readonly client: AuditedClient
-  readonly changes: Iterable<AuditedChange | null>
+  /** Null if the leader rewrites the request, so that only the transaction tells. */
+  readonly changes: Iterable<AuditedChange | null> | null
 }
 
 /** The audit state of one connection. */
@@ -77,7 +79,8 @@ export class AuditTrail {
   requested(connection: ClientConnection, { op, xid, record }: RequestCursor): void {
     if (!isAudited(op)) return
     const trail = this.trailOf(connection)
-    trail.requests.push({ op, xid, client: trail.client, changes: auditedChangesOf(op, record) })
+    const changes = op === Op.multi && endsWithQueueMarker(record) ? null : auditedChangesOf(op, record)
+    trail.requests.push({ op, xid, client: trail.client, changes })
   }
 
   private trailOf(connection: ClientConnection): ConnectionTrail {
@@ -142,9 +145,10 @@ export class AuditTrail {
 
   private *succeeded({ client, changes }: AuditedRequest): Steps {
     const paths = this.database.type === Op.multi ? this.pathsOfOps() : [this.pathAt(this.start + TXN_HEADER_SIZE)].values()
+    const { bytes, end } = this.transaction
     const step = changesPerStep(this.database.tree)
     let count = 0
-    for (const change of changes) {
+    for (const change of changes ?? loggedChangesOf(new ByteReader(bytes.subarray(this.start + TXN_HEADER_SIZE, end)))) {
       const { value: path = change?.znode ?? null } = paths.next()
       if (change !== null && path !== null) this.log.write(client, change, path, 'success')
       if (++count % step === 0) yield
@@ -153,7 +157,7 @@ export class AuditTrail {
 
   private failed({ op, client, changes }: AuditedRequest): void {
     if (op === Op.multi) this.log.write(client, FAILED_MULTI, null, 'failure')
-    else for (const change of changes) if (change !== null) this.log.write(client, change, change.znode, 'failure')
+    else for (const change of changes ?? []) if (change !== null) this.log.write(client, change, change.znode, 'failure')
   }
 
   /** Yields the path of each op in the current multi (the first field of its record), or null for a check op, which changes nothing. */

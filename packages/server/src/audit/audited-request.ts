@@ -59,6 +59,17 @@ export function auditedChangesOf(op: number, input: ByteReader): Iterable<Audite
   }
 }
 
+/** Like `auditedChangesOf`, from the record of a multi's transaction. It lacks the paths, and does not tell which nodes were sequential. */
+export function* loggedChangesOf(record: ByteReader): Generator<AuditedChange | null> {
+  for (let left = record.readCount(8); left > 0; left--) {
+    const type = record.readInt()
+    record.readSlice()
+    // The record of a create ends with whether the node is ephemeral, and its parent's cversion.
+    const flags = type === Op.create ? record.view.getUint8(record.position - 5) : type === Op.createContainer ? 4 : undefined
+    yield opOf(type, { path: null, ...(flags !== undefined && { flags }) })
+  }
+}
+
 /** Decodes lazily, because a multi may have tens of thousands of ops. */
 function* opsOf(input: ByteReader): Generator<AuditedChange | null> {
   try {

@@ -38,6 +38,8 @@ import { isDiskFullError } from '@tskeeper/storage/disk/full-disk'
 import { TxnLog } from '@tskeeper/storage/log/txn-log'
 import { estimateSnapshotBytes, formatSpaceShortage } from '@tskeeper/storage/snapshot/snapshot-space'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
+import { QueueIndexes } from '../queues/queue-indexes.ts'
+import { QueueRewriter } from '../queues/queue-rewriter.ts'
 import { namingNodes } from '../runtime/log-node-paths.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
 import type { Authentication } from '../security/auth/authentication.ts'
@@ -99,6 +101,7 @@ export class Replica {
   private isPublishing = false
   private isLoading = false
   private unloadedDigest = 0n
+  private queueIndexes: QueueIndexes | null = null
   private extensionTimer: TimerHandle | null = null
   readonly oversizedTxnWarnings: OversizedTxnWarnings
   readonly memory: MemoryGuard
@@ -261,6 +264,19 @@ export class Replica {
     return unapplied
   }
 
+  /** The indexes of the current database's queues. */
+  get queues(): QueueIndexes {
+    const { runtime, logger } = this.deps
+    if (this.queueIndexes?.database === this.database) return this.queueIndexes
+    this.dropQueues()
+    return (this.queueIndexes = new QueueIndexes({ database: this.database, runtime, logger, memory: this.memory }))
+  }
+
+  private dropQueues(): void {
+    this.queueIndexes?.clear()
+    this.queueIndexes = null
+  }
+
   /** Creates a preparer for the current database. */
   newPreparer(authentication: Authentication, reconfigAuthority?: ReconfigValidator): TransactionPreparer {
     const { config, logger, metrics, journal } = this.deps
@@ -274,6 +290,7 @@ export class Replica {
       hasKeeperExtensions: config.hasKeeperExtensions,
       ...(reconfigAuthority === undefined ? {} : { reconfigAuthority }),
       memory: this.memory,
+      rewriteMulti: new QueueRewriter(this.queues).rewrite,
       onQuotaExcess: ({ path, what, isHard, limit, usage }) => {
         metrics.requests.quotaExceeded.add(path.split('/')[1] ?? '', 1)
         if (isHard) journal?.recordQuota(path)
@@ -320,6 +337,7 @@ export class Replica {
    */
   freeMemoryForTree(): void {
     this.onReplacing()
+    this.dropQueues()
     if (this.hasMemoryForTwoTrees()) return
     this.snapshots.abandon()
     this.unload()
@@ -423,6 +441,7 @@ export class Replica {
 
   private replace(database: Database, reason: QuarantineReason, continuation: HistoryContinuation | null = null): void {
     this.onReplacing()
+    this.dropQueues()
     this.snapshots.abandon()
     this.replaced = { reason, lastZxid: this.lastZxid, ...this.replaced, continuation, isOfTree: false }
     this.takeUnapplied()
@@ -561,6 +580,7 @@ export class Replica {
   stop(): void {
     this.extensionTimer?.cancel()
     this.snapshots.stop()
+    this.dropQueues()
     this.history.stop()
     this.integrityMonitor.stop()
   }

@@ -149,6 +149,7 @@ export class ClientService implements ConnectionService {
     const { session } = connection
     this.sessions.connects.drop(connection)
     this.context.database.watches.removeWatcher(connection)
+    this.context.queues.connectionClosed(connection)
     this.onCleanupDue()
     this.countEnd(connection)
     this.limits.dropQueue(connection)

@@ -51,7 +51,10 @@ export class LongTransactionGate {
     if (!isPlainRead(op) || length < HEADER_BYTES + 4) return false
     const pathLength = frames.view.getInt32(start + HEADER_BYTES)
     const pathStart = start + HEADER_BYTES + 4
-    return pathLength >= 0 && pathLength <= start + length - pathStart && !transaction.touches(frames, pathStart, pathLength)
+    const restLength = start + length - pathStart - pathLength
+    // More than a watch flag after the path makes an `exists` the read of a whole queue.
+    if (op === Op.exists && restLength > 1) return false
+    return pathLength >= 0 && restLength >= 0 && !transaction.touches(frames, pathStart, pathLength)
   }
 
   /** Resumes the waiting connections if the transaction has ended. The first ones resume now, before another transaction can close the gate. */

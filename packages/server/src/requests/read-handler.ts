@@ -20,6 +20,7 @@ import {
   WATCH_STANDARD,
   whoAmI,
 } from '@tskeeper/core'
+import { QUEUE_MARKER } from '@tskeeper/protocol/queues'
 import {
   AddWatchMode,
   ByteReader,
@@ -31,6 +32,7 @@ import {
   ownerTtlMs,
   Perm,
   utf8Bytes,
+  utf8Read,
   WatcherType,
   writeAcl,
   writeWhoAmIResponse,
@@ -42,6 +44,7 @@ import { type DeferredReplyPart, IncrementalReplies } from '../connections/incre
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import { REPLY_HEADER_SIZE } from '../connections/listener/reply-frame.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
+import { answerQueueRead } from '../queues/queue-reads.ts'
 import { namingNodes } from '../runtime/log-node-paths.ts'
 import type { RequestMemory } from '../runtime/process-memory.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
@@ -198,6 +201,8 @@ export class ReadHandler {
     if (length < 0) return ErrorCode.MARSHALLING_ERROR
     const start = input.sliceStart
     const isWatched = input.readBoolean()
+    if (input.remaining() >= 4 && input.readInt() === QUEUE_MARKER)
+      return answerQueueRead(this.context.queues, connection, utf8Read(input.bytes, start, start + length), input, out)
     const { tree, watches } = this.database
     const node = tree.find(input.view, start, length)
     if (node === 0 && hasNul(input.view, start, length)) return ErrorCode.BAD_ARGUMENTS

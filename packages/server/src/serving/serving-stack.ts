@@ -49,7 +49,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
 
   constructor(deps: ServingStackDeps, { sessionIdPrefix, member, isReadOnly, makeWritePath }: ServingMode<Writes>) {
     const { config, runtime, logger, metrics, journal, auditLog, endpoints } = deps
-    const { database, memory } = deps.replica
+    const { database, memory, queues } = deps.replica
     const { clock, timers } = runtime
     const { schemes } = endpoints.authentication
     const scheduler = Scheduler.of(runtime)
@@ -117,6 +117,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       auditLog,
       database,
       memory,
+      queues,
       endpoints,
       sessionIdPrefix,
       member,

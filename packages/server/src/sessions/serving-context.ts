@@ -7,6 +7,7 @@ import type { ClientListener } from '../connections/listener/client-listener.ts'
 import type { FourLetterWordService } from '../connections/listener/four-letter-word-service.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
 import type { ServerContext } from '../context/server-context.ts'
+import type { QueueIndexes } from '../queues/queue-indexes.ts'
 import type { RateLimitedWarnings } from '../runtime/rate-limited-warnings.ts'
 import type { Authentication } from '../security/auth/authentication.ts'
 import type { CommitStage } from '../writes/commit-stage.ts'
@@ -19,6 +20,7 @@ import type { SessionLeases } from './session-leases.ts'
 export interface ServingContext extends ServerContext {
   readonly database: Database
   readonly memory: MemoryGuard
+  readonly queues: QueueIndexes
   readonly endpoints: ClientEndpoints
   /** The top byte of this server's session ids. */
   readonly sessionIdPrefix: number

@@ -38,6 +38,8 @@ const MARGIN_BYTES = 4 * CREDIT_MAX
 const WATCH_BYTES_MIN = MIB
 /** The fraction of the JavaScript heap that ACLs and quotas may use. */
 const ACL_HEAP_SHARE_MAX = 1 / 3
+/** The fraction of the JavaScript heap that the indexes of queues may use. */
+const INDEX_HEAP_SHARE_MAX = 1 / 4
 /** The maximum and minimum fractions of the memory limit for caching recent transactions. The minimum applies even if memory is full. */
 const WINDOW_SHARE_MAX = 0.1
 const WINDOW_SHARE_MIN = 0.01
@@ -68,10 +70,11 @@ export class MemoryGuard implements MemoryHeadroom, RequestMemory {
   private spareCredit: number
   private bufferCredit: number
   private watchCredit: number
+  private indexCredit: number
   private allowance = ALLOWANCE_BYTES
   private isFull = false
-  /** Null until the first ACL. */
-  private aclBytesMax: number | null = null
+  /** Null until it is first needed. */
+  private heapBytes: number | null = null
   private isAclHeapFull = false
   private checkedMs = 0
   /** The monotonic time at which a connection was last closed to free memory. */
@@ -91,6 +94,7 @@ export class MemoryGuard implements MemoryHeadroom, RequestMemory {
     this.spareCredit = credit
     this.bufferCredit = credit
     this.watchCredit = credit
+    this.indexCredit = credit
   }
 
   // --- data ------------------------------------------------------------------------------------
@@ -108,20 +112,35 @@ export class MemoryGuard implements MemoryHeadroom, RequestMemory {
 
   /** The sizes of ACLs are summed instead of measured, because a heap measurement would include garbage. */
   takeAcl(bytes: number, heldBytes: number): boolean {
-    const { meter, memoryLimitBytes, logger, metrics } = this.deps
+    const { memoryLimitBytes, logger, metrics } = this.deps
     if (memoryLimitBytes < 0) return true
     // Preparing and applying an ACL leaves garbage copies of it.
     this.dropped(bytes)
-    this.aclBytesMax ??= ACL_HEAP_SHARE_MAX * (meter?.heapLimitBytes?.() ?? Number.POSITIVE_INFINITY)
-    if (heldBytes < this.aclBytesMax / 2) this.isAclHeapFull = false
-    if (heldBytes + bytes <= this.aclBytesMax) return this.take(bytes)
+    const aclBytesMax = ACL_HEAP_SHARE_MAX * this.heapLimitBytes
+    if (heldBytes < aclBytesMax / 2) this.isAclHeapFull = false
+    if (heldBytes + bytes <= aclBytesMax) return this.take(bytes)
     metrics.outOfMemory++
     if (!this.isAclHeapFull)
       logger.error(
-        `The server refuses new ACLs, since ACLs have reached their limit of ${Math.round(this.aclBytesMax / MIB)} MiB of its JavaScript heap. Quotas share this limit, and are refused too. Delete quotas or znodes with ACLs of their own, or raise ZK_SERVER_HEAP`,
+        `The server refuses new ACLs, since ACLs have reached their limit of ${Math.round(aclBytesMax / MIB)} MiB of its JavaScript heap. Quotas share this limit, and are refused too. Delete quotas or znodes with ACLs of their own, or raise ZK_SERVER_HEAP`,
       )
     this.isAclHeapFull = true
     return false
+  }
+
+  /** Like `takeAcl`, for the index of a queue. Clients can do without one, so it leaves the last free memory to data, and logs nothing. */
+  takeIndex(bytes: number, heldBytes: number): boolean {
+    if (heldBytes + bytes > INDEX_HEAP_SHARE_MAX * this.heapLimitBytes) return false
+    this.dataCredit -= bytes
+    this.indexCredit -= bytes
+    if (this.indexCredit >= 0 && !this.isFull) return true
+    if (this.isFull || this.measure(({ freeBytes }) => freeBytes, MARGIN_BYTES).bytes < MARGIN_BYTES) return false
+    this.indexCredit = CREDIT_MAX
+    return true
+  }
+
+  private get heapLimitBytes(): number {
+    return (this.heapBytes ??= this.deps.meter?.heapLimitBytes?.() ?? Number.POSITIVE_INFINITY)
   }
 
   private checkDataCapacity(): boolean {

@@ -102,11 +102,11 @@ export class SharedTreeReader {
     return false
   }
 
-  /** Parses the path and the watch flag. False if the record is malformed, sets a watch, or names a reserved node. */
+  /** Parses the path and the watch flag. False if the record is malformed or extended, sets a watch, or names a reserved node. */
   private readPath({ record }: RequestCursor): boolean {
     if (record.remaining() < 4) return false
     const length = record.readInt()
-    if (length < 0 || length >= record.remaining()) return false
+    if (length < 0 || length + 1 !== record.remaining()) return false
     this.pathStart = record.position
     this.pathLength = length
     const { view, position } = record

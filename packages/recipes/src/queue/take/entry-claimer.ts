@@ -1,4 +1,4 @@
-// Claims given entries of a queue. A claim is an ephemeral node with the entry's name in `<path>/taken`.
+// Claims entries of a queue, by their names or as the leader chooses them. A claim is an ephemeral node with the entry's name in `<path>/taken`.
 //
 // A batch of claims is one transaction, so it is won or lost as a whole. After that each claim stands alone: it has its own lease, and ends
 // whatever becomes of the others.
@@ -14,19 +14,20 @@ import {
   type TransactionOperation,
   type ZooKeeper,
 } from '@tskeeper/client'
-import { checks, expectingErrors, layouts, loggerOf } from '../client-internals.ts'
-import { NodeLease } from '../lock/node-lease.ts'
-import { ensureDirectory, nodeNameOf, readNode, rootClientOf } from '../nodes/directory.ts'
-import { handlerBackoffMs } from '../session/background-loop.ts'
-import { Cancellation, EventLoopTurn, unlessAborted, untilDoneOrAborted } from '../session/cancellation.ts'
-import { backOffUntilConnected, isQuotaOrMemoryError, isSessionExpiredError, isTransientError } from '../session/retry.ts'
-import { untilDoneOrSessionMayHaveExpired } from '../session/session-monitor.ts'
-import { type WatchedValue, watchValue } from '../session/shared-watch.ts'
-import { ATTEMPT_NODE_NAME, countJobAttempt } from './attempts.ts'
-import type { Waiter } from './client-wait-queue.ts'
-import type { EntryName } from './entry-name.ts'
-import { failureReasonPath, readFailure } from './failure-reasons.ts'
-import { nodeQuotaAboveReserve, reclaimQuota, remainingNodeQuota, withQuotaAdvice } from './quota-reserve.ts'
+import { checks, expectingErrors, layouts, loggerOf } from '../../client-internals.ts'
+import { NodeLease } from '../../lock/node-lease.ts'
+import { ensureDirectory, nodeNameOf, parentPathOf, readNode, rootClientOf } from '../../nodes/directory.ts'
+import { handlerBackoffMs } from '../../session/background-loop.ts'
+import { Cancellation, EventLoopTurn, unlessAborted, untilDoneOrAborted } from '../../session/cancellation.ts'
+import { backOffUntilConnected, isQuotaOrMemoryError, isSessionExpiredError, isTransientError, retryInSession } from '../../session/retry.ts'
+import { untilDoneOrSessionMayHaveExpired } from '../../session/session-monitor.ts'
+import { type WatchedValue, watchValue } from '../../session/shared-watch.ts'
+import type { ContenderNode } from '../../wait-queue/contender-node.ts'
+import { countJobAttempt } from './attempts.ts'
+import type { Waiter } from '../client-wait-queue.ts'
+import { type EntryName, parseEntryName } from '../entry-name.ts'
+import { failureReasonPath, readFailure } from '../failure-reasons.ts'
+import { nodeQuotaAboveReserve, reclaimQuota, remainingNodeQuota, withQuotaAdvice } from '../quota-reserve.ts'
 import { logFieldsOf, type SourceQueue, TakenEntry } from './taken-entry.ts'
 
 /** How long a cancelled call waits for its claim to be released. The limit covers a hung server. */
@@ -49,6 +50,7 @@ const CONSUMERS_MAX = 16
 const QUOTA_RECHECK_MS = 1_000
 
 const ONCE = { retry: retries.none }
+const NO_TERMS: ClaimTerms = { fence: null, waiter: null }
 const NO_DATA = new Uint8Array(0)
 
 /**
@@ -75,6 +77,12 @@ interface Slot {
   state: 'unclaimed' | 'spent' | TakenEntry | { readonly error: unknown }
 }
 
+/** The entries that a client has got. `wonCount` also includes those that are not returned because they exceeded `attemptsMax`. */
+interface Claimed {
+  readonly entries: TakenEntry[]
+  readonly wonCount: number
+}
+
 /** The claims of one transaction. */
 interface Batch extends ClaimTerms {
   readonly slots: readonly [Slot, ...Slot[]]
@@ -94,6 +102,7 @@ export class EntryClaimer {
   readonly #entries: string
   readonly #claims: string
   readonly #turn: EventLoopTurn
+  readonly #nodeOptions: ContenderNode['options']
   #hasWarned = false
   /** The number of consecutive successful transactions. */
   #winCount = 0
@@ -106,31 +115,78 @@ export class EntryClaimer {
     this.#turn = new EventLoopTurn(zk)
     this.#entries = `${queue.path}/${layouts.ENTRIES_DIRECTORY}`
     this.#claims = `${queue.path}/${layouts.CLAIMS_DIRECTORY}`
+    this.#nodeOptions = { kind: 'taken', kinds: ['taken'], data: '', directory: this.#claims, acl: queue.acl }
   }
 
-  /**
-   * Claims the entries in one round trip, and returns those that this client got. Rejects only if it got none. `wonCount` also includes
-   * claimed entries that are not returned because they exceeded `attemptsMax`.
-   */
-  async claimAll(
-    names: readonly EntryName[],
-    signal: AbortSignal,
-    terms: ClaimTerms = { fence: null, waiter: null },
-  ): Promise<{ entries: TakenEntry[]; wonCount: number }> {
-    const slots = names.map(
-      (name): Slot => ({
-        name,
-        path: `${this.#entries}/${name.name}`,
-        claimPath: `${this.#claims}/${name.name}`,
-        state: 'unclaimed',
-      }),
-    )
+  /** Claims the entries in one round trip. Rejects only if it got none. */
+  async claimAll(names: readonly EntryName[], signal: AbortSignal, terms: ClaimTerms = NO_TERMS): Promise<Claimed> {
+    const slots = names.map((name) => this.#slotOf(name))
     const size = slots.length === 1 ? 1 : this.#transactionSize(slots, await unlessAborted(signal, this.remainingQuota()))
-    const claiming = this.#claimInParts(slots, size, terms, slots[0])
+    return await this.#collect(slots, this.#claimInParts(slots, size, terms, slots[0]), signal)
+  }
+
+  /** Lets the leader choose and claim entries. `look` sends the read that follows in the same round trip, and returns them. */
+  claimFromLeader(
+    terms: checks.queues.WorkerTerms,
+    look: (mark: string) => Promise<readonly checks.HeldJob[]>,
+    signal: AbortSignal,
+  ): Promise<Claimed> {
+    const slots: Slot[] = []
+    return this.#collect(slots, this.#askLeader(terms, look, slots), signal)
+  }
+
+  #slotOf(name: EntryName): Slot {
+    return { name, path: `${this.#entries}/${name.name}`, claimPath: `${this.#claims}/${name.name}`, state: 'unclaimed' }
+  }
+
+  /** Adds a slot for each claim that the leader has made. Rejects only if it has made none. */
+  async #askLeader(terms: checks.queues.WorkerTerms, look: (mark: string) => Promise<readonly checks.HeldJob[]>, slots: Slot[]): Promise<void> {
+    const [zk, hooks] = [this.#zk, checks.hooksOf(this.#zk)]
+    const [mark, { sessionId }] = [makeUuid(zk.runtime.random), zk]
+    const [claiming, looking] = await Promise.allSettled([
+      hooks.claimJobs(this.#entries, { terms, text: layouts.claimText(mark, hooks.name) }, this.#queue.acl),
+      look(mark),
+    ])
+    const granted = claiming.status === 'fulfilled' ? claiming.value : await this.#findLostClaims(claiming.reason, mark)
+    const held = looking.status === 'fulfilled' && zk.sessionId === sessionId ? looking.value : []
+    const pending: Promise<void>[] = []
+    for (const [index, { name, isCounted }] of granted.entries()) {
+      const [slot, job] = [this.#slotOf(parseEntryName(name) as EntryName), held[index]]
+      slots.push(slot)
+      const filling =
+        job?.name === name
+          ? this.#fill(slot, this.#leaseOf(slot, sessionId, job.czxid, null), { status: 'fulfilled', value: job }, isCounted)
+          : this.#holdAlone(slot, mark, isCounted)
+      if (filling !== null) pending.push(filling.catch((error: unknown) => void (slot.state = { error })))
+    }
+    if (pending.length > 0) await Promise.all(pending)
+  }
+
+  /** Reads a claim and its entry in the ordinary way. */
+  #holdAlone(slot: Slot, mark: string, isCounted: boolean): Promise<void> {
+    const batch: Batch = { ...NO_TERMS, slots: [slot], mark }
+    return this.#hold(batch, isCounted, this.#read(batch))
+  }
+
+  /** The claims of a request that has failed. Asking the leader again would make others, and leave these until the session ends. */
+  async #findLostClaims(error: unknown, mark: string): Promise<checks.GrantedJob[]> {
+    const zk = this.#zk
+    if (!isZooKeeperError(error) || !(error.mayHaveBeenApplied || isTransientError(error))) throw error
+    if (!error.mayHaveBeenApplied) return []
+    const paths = await retryInSession(zk, null, () => zk.sync(this.#claims).then(() => zk.getEphemerals(this.#claims)))
+    const claims = paths.filter((path) => parentPathOf(path) === this.#claims)
+    const nodes = await Promise.all(claims.map((path) => readNode(zk, path, null)))
+    const own = claims.filter((_, at) => nodes[at] && layouts.parseClaimText(decodeText(nodes[at].data)).mark === mark)
+    return own.map((path) => ({ name: nodeNameOf(path), isCounted: true }))
+  }
+
+  /** Waits for the claims of these slots, and gives them back if the caller does not. */
+  async #collect(slots: readonly Slot[], claiming: Promise<void>, signal: AbortSignal): Promise<Claimed> {
     try {
       await unlessAborted(signal, claiming)
     } catch (error) {
-      const givingBack = claiming.then(() => Promise.all(slots.map((slot) => this.#abandon(slot))))
+      if (!signal.aborted) throw error
+      const givingBack = Promise.allSettled([claiming]).then(() => Promise.all(slots.map((slot) => this.#abandon(slot))))
       // Wait briefly until the claims are released. If the caller closed the client before that, these undelivered claims would
       // count toward their entries' `attemptsMax`.
       using timeout = new Cancellation(this.#zk, 'giving a claim back', { deadlineMs: GIVE_BACK_MS_MAX })
@@ -142,6 +198,7 @@ export class EntryClaimer {
     let spentCount = 0
     for (const slot of slots) {
       const { state } = slot
+      if (state !== 'unclaimed') this.#queue.terms.recordClaim(slot.name)
       if (state instanceof TakenEntry) entries.push(state)
       else if (state === 'spent') spentCount += 1
       else if (state !== 'unclaimed') {
@@ -178,7 +235,7 @@ export class EntryClaimer {
 
   /** Releases an entry, and skips it for `delayMs`. Unless `isCounted`, it keeps its attempt. */
   skip(entry: TakenEntry, delayMs: number, isCounted = true): Promise<void> {
-    this.#queue.picker.skip(nodeNameOf(entry.path), delayMs)
+    this.#queue.terms.skip(nodeNameOf(entry.path), delayMs)
     return isCounted ? entry.release() : this.giveBack(entry)
   }
 
@@ -305,7 +362,7 @@ export class EntryClaimer {
     const operations = fence === null ? [] : [fence(slots.length)]
     for (const { path, claimPath } of slots) {
       operations.push({ type: 'create', path: claimPath, data, mode: 'ephemeral', acl: this.#queue.acl })
-      const child = `${path}/${ATTEMPT_NODE_NAME}`
+      const child = `${path}/${layouts.ATTEMPT_NODE}`
       if (isCounted) operations.push({ type: 'create', path: child, data: NO_DATA }, { type: 'delete', path: child })
       else operations.push({ type: 'check', path, version: -1 })
     }
@@ -340,27 +397,29 @@ export class EntryClaimer {
 
   /** Gives each slot its entry, unless its claim is not the batch's own or the entry is gone. */
   async #hold({ slots, mark }: Batch, isCounted: boolean, [watching, reading]: Reads): Promise<void> {
-    const zk = this.#zk
     // One claim proves the transaction, and has the zxid of all. If it is missing, an operator may have deleted only that one.
     const first = await watching
     const others = first === null ? await Promise.all(slots.slice(1).map((slot) => this.#watchIfOwn(slot, mark))) : []
     const nodes = await reading
-    const options = { kind: 'taken', kinds: ['taken'], data: '', directory: this.#claims, acl: this.#queue.acl }
     const pending: Promise<void>[] = []
     for (const [index, slot] of slots.entries()) {
       const own = first ?? others[index - 1] ?? null
       if (own === null) continue
       const { ephemeralOwner: sessionId, czxid } = own.value.stat
       const changed = own === first && index > 0 ? null : own.changed
-      const claim = new NodeLease({ zk, path: slot.claimPath, name: slot.name.name, options, sessionId, czxid, changed })
+      const claim = this.#leaseOf(slot, sessionId, czxid, changed)
       const filling = this.#fill(slot, claim, nodes[index] as PromiseSettledResult<NodeValue | null>, isCounted)
       if (filling !== null) pending.push(filling.catch((error: unknown) => void (slot.state = { error })))
     }
     if (pending.length > 0) await Promise.all(pending)
   }
 
+  #leaseOf({ claimPath, name }: Slot, sessionId: bigint, czxid: bigint, changed: Promise<void> | null): NodeLease {
+    return new NodeLease({ zk: this.#zk, path: claimPath, name: name.name, options: this.#nodeOptions, sessionId, czxid, changed })
+  }
+
   /** Puts a claimed entry into its slot. Returns a promise only if that needs further requests. */
-  #fill(slot: Slot, claim: NodeLease, read: PromiseSettledResult<NodeValue | null>, isCounted: boolean): Promise<void> | null {
+  #fill(slot: Slot, claim: NodeLease, read: PromiseSettledResult<Pick<NodeValue, 'data' | 'stat'> | null>, isCounted: boolean): Promise<void> | null {
     if (read.status === 'rejected') slot.state = { error: read.reason }
     if (read.status === 'rejected' || read.value === null) return claim.release()
     const { name, path } = slot

@@ -1,18 +1,18 @@
 // Inspects and repairs a queue without taking its jobs: the counts, single jobs, and the jobs in `failed`.
 
 import { isZooKeeperError } from '@tskeeper/client'
-import { layouts } from '../client-internals.ts'
-import { releaseLeaseOnDispose } from '../lock/lease.ts'
-import { childPath, readNode } from '../nodes/directory.ts'
-import { unlessAborted, type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
-import { retryAcrossSessions } from '../session/retry.ts'
-import { readBacklog } from './backlog-cache.ts'
+import { layouts } from '../../client-internals.ts'
+import { releaseLeaseOnDispose } from '../../lock/lease.ts'
+import { childPath, readNode } from '../../nodes/directory.ts'
+import { unlessAborted, type WaitOptions, withRecipeTimeout } from '../../session/cancellation.ts'
+import { retryAcrossSessions } from '../../session/retry.ts'
+import { QueueExtension } from '../queue-extension.ts'
 import { findEntry } from './cancel-jobs.ts'
-import { compareEntries, type EntryName, isDelayed, jobIdOf } from './entry-name.ts'
-import { EntryQueue, type Job } from './entry-queue.ts'
-import { type Failure, failureReasonPath, readFailure, sweepFailureReasons } from './failure-reasons.ts'
-import { type JobState, jobStateOf, type ListedJob, PAGE, readListedJob } from './job-listing.ts'
-import type { TakenEntry } from './taken-entry.ts'
+import { type EntryName, jobIdOf, parseEntryName } from '../entry-name.ts'
+import { EntryQueue, type Job } from '../entry-queue.ts'
+import { type Failure, failureReasonPath, readFailure, sweepFailureReasons } from '../failure-reasons.ts'
+import { type JobState, jobStateOf, type ListedJob, pagesOf, readListedJob, type Steps, stepsOf } from './job-listing.ts'
+import type { TakenEntry } from '../take/taken-entry.ts'
 
 /** The jobs of a queue, by state. */
 export interface JobCounts {
@@ -57,33 +57,20 @@ const FAILURES_MAX = 1_000
 
 export async function countJobs<T>(queue: EntryQueue<T>, signal: AbortSignal): Promise<JobCounts> {
   const { zk, path } = queue
-  const [[backlog, claims], failed] = await Promise.all([
-    queue.readListing(signal),
-    readBacklog(zk, `${path}/${layouts.DEAD_LETTER_DIRECTORY}/${layouts.ENTRIES_DIRECTORY}`, signal),
+  const nowMs = zk.runtime.clock.nowMs()
+  const [{ oldest, waiting, running, delayed }, failed] = await Promise.all([
+    queue.extension.ask({ kind: 'count', nowMs, isRankTime: queue.isRankTime }, signal),
+    new QueueExtension(zk, `${path}/${layouts.DEAD_LETTER_DIRECTORY}`).ask({ kind: 'size' }, signal),
   ])
-  const [claimed, nowMs] = [new Set(claims), zk.runtime.clock.nowMs()]
-  const open = [...backlog.all()].filter(({ name }) => !claimed.has(name))
-  const waiting = open.filter((entry) => queue.dueMs(entry) <= nowMs)
-  const counts = { waiting: waiting.length, running: backlog.size - open.length, delayed: open.length - waiting.length }
-  const ageOf = async (entry: EntryName | undefined): Promise<number[]> => {
-    if (entry === undefined) return []
+  const ageOf = async (entry: EntryName): Promise<number[]> => {
     const stat = await retryAcrossSessions(zk, signal, () =>
       zk.exists(childPath(`${path}/${layouts.ENTRIES_DIRECTORY}`, entry.name)),
     ).catch((error: unknown) => (isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error)))
     // A consumer may have finished the job meanwhile.
-    return stat === null ? [] : [Math.max(0, nowMs - Math.max(stat.ctime, queue.dueMs(entry)))]
+    return stat === null ? [] : [Math.max(0, zk.runtime.clock.nowMs() - Math.max(stat.ctime, queue.dueMs(entry)))]
   }
-  // A job's name has either a sequence number or a due time, and the two cannot be compared. So stat the oldest job of each kind.
-  const ages = await Promise.all([
-    ageOf(least(waiting, (entry) => (entry.retryAtMs === 0 ? entry.sequence : Number.POSITIVE_INFINITY))),
-    ageOf(least(waiting, (entry) => queue.dueMs(entry) || Number.POSITIVE_INFINITY)),
-    ageOf(least(waiting.filter(isDelayed), (entry) => entry.retryAtMs)),
-  ])
-  return { ...counts, failed: failed.size, oldestWaitingMs: ages.flat().length === 0 ? null : Math.max(...ages.flat()) }
-}
-
-function least(entries: readonly EntryName[], valueOf: (entry: EntryName) => number): EntryName | undefined {
-  return entries.reduce((best, entry) => (best === undefined || valueOf(entry) < valueOf(best) ? entry : best), entries[0])
+  const ages = (await Promise.all(oldest.flatMap((name) => parseEntryName(name) ?? []).map(ageOf))).flat()
+  return { waiting, running, delayed, failed, oldestWaitingMs: ages.length === 0 ? null : Math.max(...ages) }
 }
 
 /** Finds a job by its id, or by a path that it has had. */
@@ -118,25 +105,27 @@ export async function findJob<T>(
 /** The oldest jobs of the queue `failed`. */
 export function readOldestFailedJobs<T>(queue: EntryQueue<T>, options: WaitOptions | undefined): Promise<FailedJobOf<T>[]> {
   const failed = new EntryQueue(...queue.failed)
-  return withRecipeTimeout(failed.zk, `reading ${failed.path}`, options, async (signal) =>
-    readJobs(queue, failed, (await failedNames(failed, signal)).slice(0, FAILURES_MAX), signal),
-  )
+  return withRecipeTimeout(failed.zk, `reading ${failed.path}`, options, async (signal) => {
+    const names = await Array.fromAsync(failedNames(failed, (task) => task(signal), FAILURES_MAX))
+    return await readJobs(queue, failed, names.flat(), signal)
+  })
 }
 
 /** Yields only the jobs that are in `failed` at the start, so a loop that requeues them ends even if they fail again. */
 export async function* allFailures<T>(queue: EntryQueue<T>, signal: AbortSignal | undefined): AsyncGenerator<FailedJobOf<T>> {
   const failed = new EntryQueue(...queue.failed)
-  const step = <R>(task: (signal: AbortSignal) => Promise<R>): Promise<R> =>
-    withRecipeTimeout(failed.zk, `reading ${failed.path}`, signal === undefined ? {} : { signal }, task)
-  const names = await step((signal) => failedNames(failed, signal))
-  for (let start = 0; start < names.length; start += PAGE) {
-    yield* await step((signal) => readJobs(queue, failed, names.slice(start, start + PAGE), signal))
-  }
+  const step = stepsOf(failed.zk, `reading ${failed.path}`, signal)
+  for await (const names of failedNames(failed, step, Number.POSITIVE_INFINITY))
+    yield* await step((signal) => readJobs(queue, failed, names, signal))
 }
 
-async function failedNames({ zk, path }: EntryQueue, signal: AbortSignal): Promise<EntryName[]> {
-  await unlessAborted(signal, sweepFailureReasons(zk, path))
-  return [...(await readBacklog(zk, `${path}/${layouts.ENTRIES_DIRECTORY}`, signal)).all()].sort(compareEntries)
+async function* failedNames(failed: EntryQueue, step: Steps, countMax: number): AsyncGenerator<EntryName[]> {
+  await step((signal) => unlessAborted(signal, sweepFailureReasons(failed.zk, failed.path)))
+  let left = countMax
+  for await (const names of pagesOf(failed, 'all', null, step)) {
+    yield names.slice(0, left)
+    if ((left -= names.length) <= 0) return
+  }
 }
 
 async function readJobs<T>(

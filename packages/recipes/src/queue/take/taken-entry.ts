@@ -15,17 +15,17 @@ import {
   rules,
   WAIT_METHOD_SIGNATURE,
   waitOptionsRule,
-} from '../argument-rules.ts'
-import { checks, expectingErrors, layouts } from '../client-internals.ts'
-import { leaseAsJson } from '../lock/lease.ts'
-import type { NodeLease } from '../lock/node-lease.ts'
-import { childPath, ensureDirectory, parentPathOf } from '../nodes/directory.ts'
-import { hasHiddenPasswords, lastingAcl, nearestAcl } from '../nodes/existing-acl.ts'
-import { GuardedEphemeralWrite } from '../nodes/guarded-write.ts'
-import { awaitCleanup, type CleanupOptions, unlessAborted, type WaitOptions, withCancellation } from '../session/cancellation.ts'
-import { backOffUntilConnected, isSessionExpiredError, isTransientError, retryInSession } from '../session/retry.ts'
-import { untilDoneOrSessionMayHaveExpired } from '../session/session-monitor.ts'
-import { markMaybeApplied, WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
+} from '../../argument-rules.ts'
+import { checks, expectingErrors, layouts, queues } from '../../client-internals.ts'
+import { leaseAsJson } from '../../lock/lease.ts'
+import type { NodeLease } from '../../lock/node-lease.ts'
+import { childPath, ensureDirectory, parentPathOf } from '../../nodes/directory.ts'
+import { hasHiddenPasswords, lastingAcl, nearestAcl } from '../../nodes/existing-acl.ts'
+import { GuardedEphemeralWrite } from '../../nodes/guarded-write.ts'
+import { awaitCleanup, type CleanupOptions, unlessAborted, type WaitOptions, withCancellation } from '../../session/cancellation.ts'
+import { backOffUntilConnected, isSessionExpiredError, isTransientError, retryInSession } from '../../session/retry.ts'
+import { untilDoneOrSessionMayHaveExpired } from '../../session/session-monitor.ts'
+import { markMaybeApplied, WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
 import type { Acknowledgements } from './acknowledgements.ts'
 import type { JobAttempt } from './attempts.ts'
 import type { QueueSettings } from './crash-isolation.ts'
@@ -37,14 +37,14 @@ import {
   postponedEntryName,
   RANK_MAX,
   retryEntryName,
-} from './entry-name.ts'
-import type { EntryPicker } from './entry-picker.ts'
-import { type Failure, failureReasonPath, maybeSweepFailureReasons } from './failure-reasons.ts'
-import { hasQuotaForFailureReason, mayBeAtCountQuota, reclaimQuota, withQuotaAdvice } from './quota-reserve.ts'
+} from '../entry-name.ts'
+import type { WorkerTerms } from './worker-terms.ts'
+import { type Failure, failureReasonPath, maybeSweepFailureReasons } from '../failure-reasons.ts'
+import { hasQuotaForFailureReason, mayBeAtCountQuota, reclaimQuota, withQuotaAdvice } from '../quota-reserve.ts'
 
 /** The queue of an entry. */
 export interface SourceQueue extends QueueSettings {
-  readonly picker: EntryPicker
+  readonly terms: WorkerTerms
   readonly acknowledgements: Acknowledgements
 }
 
@@ -170,6 +170,11 @@ export class TakenEntry implements AsyncDisposable {
     return this.#claim.sessionId
   }
 
+  /** @internal How likely this attempt is to crash its worker: see `CrashIsolation`. */
+  get risk(): number {
+    return queues.riskOf(this.#name, this.attempt - this.#name.attempts - 1, this.#queue.attemptsMax)
+  }
+
   /** @internal The same as `signal.aborted`, without the cost of creating the signal. */
   get isOver(): boolean {
     return this.#claim.isOver
@@ -209,7 +214,7 @@ export class TakenEntry implements AsyncDisposable {
     const { clock } = this.#zk.runtime
     const retryAtMs = options.delayMs > 0 ? clock.nowMs() + options.delayMs : 0
     if (isRepeatedRetry({ name: '', attempts: this.attempt, retryAtMs }))
-      this.#queue.picker.recordRepeat(this.#name, clock.monotonicMs() - this.#takenMs)
+      this.#queue.terms.recordRepeat(this.#name, clock.monotonicMs() - this.#takenMs)
     await this.#end('retrying', options, isLast ? this.#deadLetter(options.reason) : this.#putBack(this.attempt, retryAtMs))
   }
 
@@ -241,7 +246,7 @@ export class TakenEntry implements AsyncDisposable {
   /** @internal Like `retry`, but the attempt does not count. The job takes turns with others, because it may come back forever. */
   postpone(delayMs: number): Promise<void> {
     const { clock } = this.#zk.runtime
-    this.#queue.picker.recordRepeat(this.#name, clock.monotonicMs() - this.#takenMs)
+    this.#queue.terms.recordRepeat(this.#name, clock.monotonicMs() - this.#takenMs)
     const name = postponedEntryName(this.#name, this.attempt - 1, clock.nowMs() + delayMs)
     return this.#end('retrying', undefined, { path: childPath(parentPathOf(this.path), name), mode: 'persistent' })
   }

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { SortedList } from '../../src/state/sorted-list.ts'
+import { SortedList } from '../../src/queues/sorted-list.ts'
 
 test('the list agrees with a sorted set while ranges are added and deleted', async () => {
   const ranges = fc.array(fc.tuple(fc.boolean(), fc.nat(2_000), fc.nat(900), fc.constantFrom(1, -1, 7)), { maxLength: 10 })

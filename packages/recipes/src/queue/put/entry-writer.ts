@@ -6,9 +6,10 @@
 //
 // The receipt allows only one transaction at a time. Entries that are put meanwhile are batched into the next one.
 //
-// An entry with a deduplication key is added only if the queue's entries lack that key. The transaction raises the version of the
-// receipts' directory, so it fails if another client has added a key since they were read. The client's own receipt keeps that directory
-// from being deleted and created again with the same version. A producer that has lost this race takes its next turns in a wait queue.
+// An entry with a deduplication key is added only if the queue's entries lack that key. Our leader looks the key up while it prepares the
+// transaction. With other servers the client does so first, and a producer that loses the race takes its next turns in a wait queue.
+// Either way the transaction raises the version of the receipts' directory, so a client's own lookup fails if another client has added
+// a key since. The client's own receipt keeps that directory from being deleted and created again with the same version.
 
 import {
   type Acl,
@@ -24,22 +25,23 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { checks, expectingErrors, layouts } from '../client-internals.ts'
-import { createEphemeral } from '../nodes/create-ephemeral.ts'
-import { childPath, ensureDirectory, rootClientOf } from '../nodes/directory.ts'
-import { childrenOrEmpty, deleteOwnEphemeralWithinSessionTimeout } from '../nodes/protected-create.ts'
-import { pause, unlessAborted } from '../session/cancellation.ts'
+import { checks, expectingErrors, layouts, queues } from '../../client-internals.ts'
+import { createEphemeral } from '../../nodes/create-ephemeral.ts'
+import { childPath, ensureDirectory, rootClientOf } from '../../nodes/directory.ts'
+import { deleteOwnEphemeralWithinSessionTimeout } from '../../nodes/protected-create.ts'
+import { EventLoopTurn, pause, unlessAborted } from '../../session/cancellation.ts'
 import {
   backOffUntilConnected,
   isSessionExpiredError,
   isTransientError,
   retryAcrossSessions,
   untilConnected,
-} from '../session/retry.ts'
-import { markMaybeApplied } from '../session/write-outcome-tracker.ts'
-import { readBacklog, warnIfQueueTooLong } from './backlog-cache.ts'
-import { ClientWaitQueue, type Waiter } from './client-wait-queue.ts'
-import { nodeQuotaAboveReserve, quotaErrorForPut, remainingNodeQuota } from './quota-reserve.ts'
+} from '../../session/retry.ts'
+import { markMaybeApplied } from '../../session/write-outcome-tracker.ts'
+import { BACKLOG_TESTED_MAX, warnIfQueueTooLong } from '../backlog-cache.ts'
+import { QueueExtension } from '../queue-extension.ts'
+import { ClientWaitQueue, type Waiter } from '../client-wait-queue.ts'
+import { nodeQuotaAboveReserve, quotaErrorForPut, remainingNodeQuota } from '../quota-reserve.ts'
 
 /** A new entry. */
 export interface NewQueueEntry {
@@ -72,6 +74,11 @@ interface Plan {
   /** The receipts directory's version before listing the entries; detects concurrently added keys. Null for a batch without keys. */
   readonly keysVersion: number | null
 }
+
+/** The `keysVersion` of a plan that leaves the keys to the leader. */
+const BY_LEADER = -1
+/** Stands for the path of an entry that the leader has left out, because its key was taken. */
+const DUPLICATE = ''
 
 interface Receipt {
   readonly path: string
@@ -113,12 +120,15 @@ export class EntryWriter {
   readonly #entries: string
   readonly #receipts: string
   readonly #waitQueue: ClientWaitQueue
+  readonly #extension: QueueExtension
   readonly #pending = new Set<PendingEntry>()
   /** For each deduplication key, a promise that resolves when all its puts have settled, including cancelled ones. */
   readonly #keyed = new Map<string, Promise<void>>()
   /** The free nodes under a hard count quota when it was last read. Null if unknown. */
   #capacity: number | null = null
   #isWriting = false
+  /** Whether other producers have raced this one for keys, so that it takes its next turn in the wait queue. */
+  #hasRivals = false
   #receipt: Receipt | null = null
 
   private constructor(zk: ZooKeeper, path: string) {
@@ -127,6 +137,7 @@ export class EntryWriter {
     this.#entries = `${path}/${layouts.ENTRIES_DIRECTORY}`
     this.#receipts = `${path}/${layouts.RECEIPTS_DIRECTORY}`
     this.#waitQueue = new ClientWaitQueue(zk, this.#receipts)
+    this.#extension = new QueueExtension(zk, path)
   }
 
   /** Returns the client's writer for a queue. All queue objects for the path share it, so there is only one receipt. */
@@ -164,7 +175,6 @@ export class EntryWriter {
     let pending!: PendingEntry
     const adding = new Promise<string | null>((resolve, reject) => (pending = { ...entry, prefix, signal, resolve, reject }))
     this.#pending.add(pending)
-    if (!this.#isWriting) void this.#writePending()
     const { key } = entry
     if (key !== null) {
       const settled: Promise<void> = Promise.allSettled([this.settled(key), adding]).then(() => {
@@ -172,6 +182,7 @@ export class EntryWriter {
       })
       this.#keyed.set(key, settled)
     }
+    if (!this.#isWriting) void this.#writePending()
     try {
       return await unlessAborted(signal, adding)
     } catch (error) {
@@ -191,6 +202,8 @@ export class EntryWriter {
   async #writePending(): Promise<void> {
     this.#isWriting = true
     while (this.#pending.size > 0) {
+      // A put that a handler leaves behind must follow the acknowledgement of its job, which may have the same key.
+      if (this.#keyed.size > 0) await new EventLoopTurn(this.#zk).next
       const countMax = Math.min(this.#pending.size, BATCH_ENTRIES_MAX)
       const reading = remainingNodeQuota(this.#zk, this.#path)
       const capacity = (this.#capacity ?? 0) < NEAR_QUOTA ? await reading : this.#capacity
@@ -207,7 +220,8 @@ export class EntryWriter {
   async #settle(batch: readonly PendingEntry[], refusal: unknown): Promise<void> {
     try {
       const paths = await (refusal === null ? this.#write(batch) : this.#refuse(batch, refusal))
-      for (const [index, entry] of batch.entries()) entry.resolve(paths[index] ?? null)
+      for (const [index, entry] of batch.entries()) if (paths[index] !== DUPLICATE) entry.resolve(paths[index] ?? null)
+      if (paths.includes(DUPLICATE)) await this.#settleDuplicates(batch.filter((_, index) => paths[index] === DUPLICATE))
       // Check the queue's length once per 10,000 entries. Using the sequence number keeps that rate for any number of producers.
       if (paths.some((path) => path?.endsWith('9999'))) this.#checkLength()
     } catch (error) {
@@ -220,9 +234,31 @@ export class EntryWriter {
     }
   }
 
+  /** Looks up the entries that had the keys. If one has ended since, its key is free, so the put is made again. Never rejects. */
+  async #settleDuplicates(batch: readonly PendingEntry[]): Promise<void> {
+    try {
+      const present = await this.#find('key', batch.flatMap(({ key }) => key ?? []))
+      for (const { key, resolve } of batch) if (present.has(key)) resolve(present.get(key) ?? null)
+      const rest = batch.filter(({ key }) => !present.has(key))
+      if (rest.length > 0) await this.#settle(rest, null)
+    } catch (error) {
+      for (const entry of batch) entry.reject(error)
+    }
+  }
+
   #checkLength(): void {
-    const check = (stat: Stat | null): void => warnIfQueueTooLong(this.#zk, this.#entries, stat?.numChildren ?? 0)
-    this.#zk.exists(this.#entries).then(check, () => undefined)
+    // A member's index has no such limit.
+    const check = async (stat: Stat | null): Promise<void> => {
+      const size = stat?.numChildren ?? 0
+      if (size > BACKLOG_TESTED_MAX && !(await this.#hasExtension())) warnIfQueueTooLong(this.#zk, this.#entries, size)
+    }
+    this.#zk.exists(this.#entries).then(check).catch(() => undefined)
+  }
+
+  async #hasExtension(): Promise<boolean> {
+    // A path without entries shows what the member can do, without making it build an index.
+    if (this.#extension.isUsable === null) await new QueueExtension(this.#zk, this.#receipts).read({ kind: 'size' }, null)
+    return this.#extension.isUsable === true
   }
 
   async #refusal(capacity: number): Promise<unknown> {
@@ -234,7 +270,7 @@ export class EntryWriter {
 
   /** Rejects with the quota error `refusal`. Duplicates of queued entries need no quota, so they first resolve with the existing paths. */
   async #refuse(batch: readonly PendingEntry[], refusal: unknown): Promise<never> {
-    const { present } = await this.#plan(batch)
+    const { present } = await this.#plan(batch, false)
     for (const { key, resolve } of batch) if (present.has(key)) resolve(present.get(key) ?? null)
     throw refusal
   }
@@ -263,9 +299,10 @@ export class EntryWriter {
       for (let failures = 1; ; failures += 1) {
         if (isUnwanted()) return []
         const receipt = this.#receipt ?? (await this.#makeReceipt(batch))
-        using waiter = this.#waitQueue.isContended && !isLost ? await this.#untilTurn(batch) : null
+        const isByLeader = batch.some(({ key }) => key !== null) && (await this.#hasExtension())
+        using waiter = this.#hasRivals && !isByLeader && !isLost ? await this.#untilTurn(batch) : null
         // After a lost reply, the same transaction must be repeated.
-        if (!isLost || plan === null) plan = await this.#plan(batch)
+        if (!isLost || plan === null) plan = await this.#plan(batch, isByLeader)
         if (isUnwanted()) return []
         try {
           const committing = plan.added.length === 0 ? [] : this.#commit(plan, receipt, losses)
@@ -282,8 +319,8 @@ export class EntryWriter {
           }
           if (!isZooKeeperError(error, 'CONNECTION_LOSS')) losses.count = 0
           // The transaction failed only after the receipt's version check passed, so no earlier attempt was applied.
-          if (isOvertaken(error)) isLost = false
-          if (!isRefusedByReceipt(error)) await this.#prepareNextAttempt(batch, error, failures)
+          if (isOvertaken(error) || isUnrewritten(error, plan)) isLost = false
+          if (!isRefusedByReceipt(error)) await this.#prepareNextAttempt(batch, plan, error, failures)
           else if (!isLost) this.#receipt = null
           else return pathsOf(batch, plan, await this.#lookFor(plan.added, receipt, error))
         }
@@ -303,11 +340,11 @@ export class EntryWriter {
     const first = batch.find(({ key }) => key !== null)
     if (first === undefined) return null
     const mayJoin = (this.#capacity ?? 0) >= NEAR_QUOTA && (await this.#mayLeaveWaitQueue(first.acl))
-    const waiter = mayJoin ? await this.#waitQueue.join({ acl: first.acl }, null).catch(() => null) : null
-    this.#waitQueue.isContended = false
+    const waiter = mayJoin ? await this.#waitQueue.join(first.acl, null, false).catch(() => null) : null
     // Stay in the wait queue for most of the two round trips of `#plan`. Leaving sooner would overlap the producers' turns so much that
     // producers near a quota, which cannot join the wait queue, would starve.
-    await (waiter?.untilTurn(1.6).catch(() => null) ?? pause(this.#zk, this.#zk.runtime.random.next() * OVERTAKEN_MS_MAX, null))
+    this.#hasRivals = (await waiter?.untilTurn(1.6).catch(() => false)) === true
+    if (waiter === null) await pause(this.#zk, this.#zk.runtime.random.next() * OVERTAKEN_MS_MAX, null)
     return waiter
   }
 
@@ -333,22 +370,27 @@ export class EntryWriter {
   }
 
   /** Selects the entries to add. Skips those whose deduplication key is already in the queue, or earlier in the batch. */
-  async #plan(batch: readonly PendingEntry[]): Promise<Plan> {
+  async #plan(batch: readonly PendingEntry[], isByLeader: boolean): Promise<Plan> {
     if (batch.every(({ key }) => key === null)) return { added: batch, present: new Map(), keysVersion: null }
-    // Without `sync`, a lagging server could still list a finished entry, and the new job would be dropped as its duplicate.
-    const [, stat] = await retryAcrossSessions(this.#zk, null, () =>
-      Promise.all([this.#zk.sync(this.#receipts), this.#zk.exists(this.#receipts)]),
-    )
-    // Keep this a round trip of its own. A producer that saved it would win every race against those that wait for their turn.
-    const backlog = await readBacklog(this.#zk, this.#entries, null)
-    const present = new Map<string | null, string>()
-    for (const { key } of batch) {
-      const [name] = backlog.withKey(key ?? '')
-      if (name !== undefined) present.set(key, childPath(this.#entries, name))
+    let [keysVersion, present] = [BY_LEADER, new Map<string | null, string>()]
+    if (!isByLeader) {
+      // Without `sync`, a lagging server could still list a finished entry, and the new job would be dropped as its duplicate.
+      const [, stat] = await retryAcrossSessions(this.#zk, null, () =>
+        Promise.all([this.#zk.sync(this.#receipts), this.#zk.exists(this.#receipts)]),
+      )
+      keysVersion = stat?.version ?? 0
+      // Keep this a round trip of its own. A producer that saved it would win every race against those that wait for their turn.
+      present = await this.#find('key', batch.flatMap(({ key }) => key ?? []))
     }
     const keys = new Set(present.keys())
     const added = batch.filter(({ key }) => key === null || (!keys.has(key) && keys.add(key)))
-    return { added, present, keysVersion: stat?.version ?? 0 }
+    return { added, present, keysVersion }
+  }
+
+  /** The paths of the entries that have these ids or keys. */
+  async #find(by: 'id' | 'key', texts: readonly string[]): Promise<Map<string | null, string>> {
+    const found = texts.length === 0 ? [] : await this.#extension.ask({ kind: 'find', by, texts }, null)
+    return new Map(found.flatMap(([name], at) => (name === undefined ? [] : [[texts[at] ?? '', childPath(this.#entries, name)]])))
   }
 
   async #commit({ added, keysVersion }: Plan, receipt: Receipt, losses: Losses): Promise<(string | null)[]> {
@@ -358,12 +400,14 @@ export class EntryWriter {
       const name = dueMs > 0 ? layouts.retryName({ firstName: prefix, attempts: 0, retryAtMs: 0 }, 0, dueMs) : prefix
       transaction.create(childPath(this.#entries, name), data, { mode: 'persistent-sequential', acl })
     }
+    if (keysVersion === BY_LEADER) transaction.check(this.#entries, queues.QUEUE_MARKER)
     using limit = losses.areCounted ? abortAfterLosses(this.#zk, losses) : null
     const results = await expectingErrors(() =>
       transaction.commit({ retry: retries.none, ...(limit && { signal: limit.signal }) }),
     )
     receipt.version = (receipt.version + 1) | 0
-    return results.slice(-added.length).map((result) => (result.type === 'create' ? result.path : null))
+    const first = keysVersion === null ? 1 : 2
+    return results.slice(first, first + added.length).map((result) => (result.type === 'create' ? result.path : DUPLICATE))
   }
 
   /**
@@ -389,20 +433,22 @@ export class EntryWriter {
     const isAdded = refusal.code === 'BAD_VERSION'
     if (isAdded) receipt.version = (receipt.version + 1) | 0
     else this.#receipt = null
-    const names = await retryAcrossSessions(this.#zk, null, async () => {
-      await this.#zk.sync(this.#entries)
-      return childrenOrEmpty(this.#zk, this.#entries)
-    })
-    const found = batch.map(({ prefix }) => names.find((name) => name.includes(prefix)))
+    await retryAcrossSessions(this.#zk, null, () => this.#zk.sync(this.#entries))
+    const ids = batch.map(({ prefix }) => layouts.jobIdOf(prefix))
+    const own = await this.#find('id', ids)
     // Without the receipt, missing entries are ambiguous: they were never added, or all have been consumed.
-    if (!isAdded && found.every((name) => name === undefined)) throw refusal
-    return found.map((name) => (name === undefined ? null : childPath(this.#entries, name)))
+    if (!isAdded && own.size === 0) throw refusal
+    // The leader may have found a key taken.
+    const others = await this.#find('key', batch.flatMap(({ key }, at) => (own.has(ids[at] ?? '') ? [] : (key ?? []))))
+    return batch.map(({ key }, at) => own.get(ids[at] ?? '') ?? others.get(key) ?? null)
   }
 
-  async #prepareNextAttempt(batch: readonly PendingEntry[], error: unknown, failures: number): Promise<void> {
+  async #prepareNextAttempt(batch: readonly PendingEntry[], plan: Plan, error: unknown, failures: number): Promise<void> {
     const isDirectoryMissing = error instanceof TransactionError && error.code === 'NO_NODE' && error.failedIndex > 0
     if (isDirectoryMissing) await ensureDirectory(this.#zk, this.#entries, batch[0]?.acl ?? [], null)
-    else if (isOvertaken(error)) this.#waitQueue.isContended = true
+    else if (isOvertaken(error)) this.#hasRivals = true
+    else if (isUnrewritten(error, plan) && error.code === 'BAD_VERSION') this.#extension.noteRefusal()
+    else if (isUnrewritten(error, plan)) await this.#extension.untilReady(failures, null)
     else if (isTransientError(error)) await backOffUntilConnected(this.#zk, null, failures)
     else if (isSessionExpiredError(error)) await untilConnected(this.#zk, null)
     else throw error
@@ -437,6 +483,12 @@ function uniformRuns(batch: readonly PendingEntry[]): PendingEntry[][] {
 /** Whether a transaction failed because another client has added a key meanwhile. */
 function isOvertaken(error: unknown): boolean {
   return error instanceof TransactionError && error.failedIndex === 1 && error.code === 'BAD_VERSION'
+}
+
+/** Whether the leader has not looked the keys up: it lacks the extension (`BAD_VERSION`), or its index is not ready. */
+function isUnrewritten(error: unknown, { added, keysVersion }: Plan): error is TransactionError {
+  const isAtMarker = keysVersion === BY_LEADER && error instanceof TransactionError && error.failedIndex === added.length + 2
+  return isAtMarker && (error.code === 'BAD_VERSION' || error.code === 'BAD_ARGUMENTS')
 }
 
 /** An upper bound of the data's size in bytes. */

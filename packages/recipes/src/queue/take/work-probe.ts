@@ -3,26 +3,31 @@
 // It polls a queue that has entries or is in use, because a watch would wake every waiter for every job. It watches a queue that stays
 // empty, and goes back to polling at the first event. While a limit is reached, the entries do not matter, so it sends no requests.
 
-import type { ZooKeeper } from '@tskeeper/client'
-import { layouts } from '../client-internals.ts'
-import { recheckIntervalMs } from '../session/background-loop.ts'
-import { retryInSession } from '../session/retry.ts'
-import { retainQueueView, watchBacklog } from './backlog-cache.ts'
-import { settlesWithin, type WorkProbe } from './client-wait-queue.ts'
-import type { EntryPicker, QueueListing } from './entry-picker.ts'
-import type { QueueLimiter } from './queue-limits.ts'
+import { type checks, layouts, queues } from '../../client-internals.ts'
+import { recheckIntervalMs } from '../../session/background-loop.ts'
+import { retryInSession } from '../../session/retry.ts'
+import { type QueueListing, readListing, retainQueueView, watchBacklog } from '../backlog-cache.ts'
+import { settlesWithin, type Waiter, type WorkProbe } from '../client-wait-queue.ts'
+import type { TakenQueue } from './named-claims.ts'
 
-/** What a consumer reads of its queue. */
-export interface ListedQueue {
-  readonly zk: ZooKeeper
-  readonly path: string
-  readonly limits: QueueLimiter
-  readListing(signal: AbortSignal): Promise<QueueListing>
+/** The jobs that a worker with these terms would claim, if the pause and the limits allowed it. */
+export function chooseFromListing(
+  queue: TakenQueue,
+  [index, claims]: QueueListing,
+  terms: checks.queues.WorkerTerms,
+  interruptionsOf: checks.queues.KnownQueue['interruptionsOf'] = () => 0,
+): checks.queues.Choice {
+  const [all, nowMs] = [Number.POSITIVE_INFINITY, queue.zk.runtime.clock.nowMs()]
+  index.setClaims(claims ?? [])
+  index.advance(nowMs, all)
+  queue.terms.backlogSize = index.size
+  queue.terms.keepPassedOver((name) => index.get(name) !== undefined)
+  return queues.chooseJobs({ index, interruptionsOf, scanMax: all }, { count: all }, { ...terms, nowMs })
 }
 
 export class EntryProbe implements WorkProbe {
-  readonly #queue: ListedQueue
-  readonly #picker: EntryPicker
+  readonly #queue: TakenQueue
+  readonly #waiter: Waiter
   readonly #signal: AbortSignal
   readonly #entries: string
   /** The number of entries minus claims at the last listing, counted over the existing nodes and over all nodes ever created. */
@@ -36,9 +41,9 @@ export class EntryProbe implements WorkProbe {
   /** If the limits admitted no claim when last asked: until when, on the monotonic clock. A change sets the time to 0. */
   #refusal: { untilMs: number } | null = null
 
-  constructor(queue: ListedQueue, picker: EntryPicker, signal: AbortSignal) {
+  constructor(queue: TakenQueue, waiter: Waiter, signal: AbortSignal) {
     this.#queue = queue
-    this.#picker = picker
+    this.#waiter = waiter
     this.#signal = signal
     this.#entries = `${queue.path}/${layouts.ENTRIES_DIRECTORY}`
   }
@@ -62,7 +67,7 @@ export class EntryProbe implements WorkProbe {
 
   /** Lists the queue only if an entry is due, or a balance has changed. A job that is put, claimed and finished changes neither balance. */
   async #poll(): Promise<boolean> {
-    const [{ zk, path }, signal] = [this.#queue, this.#signal]
+    const [{ zk, path, terms }, signal] = [this.#queue, this.#signal]
     if (this.#refusal !== null && (zk.runtime.clock.monotonicMs() < this.#refusal.untilMs || (await this.#isAtLimit()))) {
       retainQueueView(zk, this.#entries)
       return false
@@ -81,18 +86,18 @@ export class EntryProbe implements WorkProbe {
     const unclaimedCount = entries.numChildren - taken.numChildren
     const balances = `${unclaimedCount} ${entries.cversion - taken.cversion}`
     if (zk.runtime.clock.nowMs() < this.#dueMs && balances === this.#balances) return false
-    const [backlog, claims] = await this.#queue.readListing(signal)
-    const { names, nextMs } = this.#picker.pick([backlog, claims], 1, null)
+    const [backlog, claims] = await readListing(zk, path, signal)
+    const { jobs, nextMs } = chooseFromListing(this.#queue, [backlog, claims], terms.of(1, null))
     this.#balances = balances
     // Cache the due time only if the listing agrees with the Stats' child counts: an entry may have been claimed between the reads.
-    this.#dueMs = names.length === 0 && backlog.size - (claims?.length ?? 0) === unclaimedCount ? nextMs : 0
-    return names.length > 0 && !(await this.#isAtLimit())
+    this.#dueMs = jobs.length === 0 && backlog.size - (claims?.length ?? 0) === unclaimedCount ? Math.min(nextMs, terms.nextMs) : 0
+    return jobs.length > 0 && !(await this.#isAtLimit())
   }
 
   async #isAtLimit(): Promise<boolean> {
     const { zk, limits } = this.#queue
     this.#refusal = null
-    const admission = await limits.admit(this.#signal)
+    const admission = await limits.admit(this.#signal, this.#waiter)
     if (admission?.count !== 0) return false
     const refusal = (this.#refusal = { untilMs: zk.runtime.clock.monotonicMs() + admission.waitMs })
     void admission.changed.then(() => (refusal.untilMs = 0))

@@ -8,11 +8,12 @@
 //
 // Jobs often wait for jobs of other queues. So between two consumers, only interrupted jobs keep each other waiting.
 //
-// All this is decided before the claim, because a claim counts as an attempt even while its job only waits for its turn.
+// All this is decided before the claim, because a claim counts as an attempt even while its job only waits for its turn. The worker
+// reserves room for a kind of job, its `Risk`, and says in its terms which kinds it accepts or defers.
 
 import type { Acl, ZooKeeper } from '@tskeeper/client'
-import { nodeNameOf, rootClientOf } from '../nodes/directory.ts'
-import type { EntryName } from './entry-name.ts'
+import { type checks, queues } from '../../client-internals.ts'
+import { rootClientOf } from '../../nodes/directory.ts'
 
 /** Without `timeoutMs`, a job that has run this long no longer keeps others waiting, because it may never end. */
 const BLOCKING_MS_MAX = 300_000
@@ -23,14 +24,11 @@ export interface QueueSettings {
   readonly attemptsMax: number
 }
 
-interface Risk {
-  readonly name: string
-  readonly isInterrupted: boolean
-  readonly isLast: boolean
-  readonly isSuspect: boolean
-}
+const { interrupted: INTERRUPTED, last: LAST, suspect: SUSPECT } = queues.Risk
+const RISKS = [LAST, INTERRUPTED, INTERRUPTED + SUSPECT, INTERRUPTED + SUSPECT + LAST]
 
-interface Job extends Risk {
+interface Job {
+  readonly risk: number
   /** The monotonic time after which this job no longer blocks conflicting jobs. */
   untilMs: number
 }
@@ -47,8 +45,12 @@ interface ClientJobs {
 
 const jobsOfClient = new WeakMap<ZooKeeper, ClientJobs>()
 
-function conflict(one: Risk, other: Risk): boolean {
-  return (one.isInterrupted && other.isLast) || (one.isLast && other.isInterrupted)
+function has(risk: number, part: number): boolean {
+  return (risk & part) !== 0
+}
+
+function conflict(one: number, other: number): boolean {
+  return (has(one, INTERRUPTED) && has(other, LAST)) || (has(one, LAST) && has(other, INTERRUPTED))
 }
 
 /** Decides which jobs one call of `process` may start. */
@@ -57,10 +59,11 @@ export class CrashIsolation {
   readonly #attemptsMax: number
   readonly #blockingMsMax: number
   readonly #client: ClientJobs
-  readonly #admitted = new Map<string, Job>()
+  #reserved: Job[] = []
+  /** The running jobs that have a risk. */
   readonly #running = new Map<object, Job>()
-  /** The interrupted jobs that were deferred. They are remembered because an entry's name does not show interruptions. */
-  readonly #deferred = new Map<string, Risk>()
+  /** Whether an interrupted job waits for its turn. */
+  #hasDeferred = false
 
   constructor(zk: ZooKeeper, { attemptsMax }: QueueSettings, hasTimeLimit: boolean) {
     this.#zk = zk
@@ -71,40 +74,30 @@ export class CrashIsolation {
     jobsOfClient.set(rootClientOf(zk), this.#client)
   }
 
-  /** Whether an entry is known to conflict with another job of this client, and must wait. Later entries may overtake it. */
-  defers(entry: EntryName): boolean {
-    const risk = this.#deferred.get(entry.name) ?? this.#riskOf(entry, 0)
-    if (risk.isInterrupted) return this.#hasConflict(risk)
-    // While any job is deferred, run jobs on their final attempt one at a time. Overlapping ones could starve the deferred job.
-    if (!risk.isLast) return false
-    return this.#hasConflict(risk) || (this.#deferred.size > 0 && this.#count(this.#running.values(), (job) => job.isLast) > 0)
+  /** The risks that conflict with a job of this client. Such jobs wait, and later ones overtake them. */
+  get terms(): Pick<checks.queues.WorkerTerms, 'attemptsMax' | 'deferred'> {
+    return { attemptsMax: this.#attemptsMax, deferred: RISKS.filter((risk) => this.#defers(risk)) }
   }
 
-  /** Forgets the deferred jobs that other consumers have taken. */
-  keepDeferred(isWaiting: (name: string) => boolean): void {
-    for (const name of this.#deferred.keys()) if (!isWaiting(name)) this.#deferred.delete(name)
+  /** Records the risks of the jobs that the last choice has left out. */
+  noteDeferred(risks: readonly number[]): void {
+    this.#hasDeferred = risks.some((risk) => has(risk, INTERRUPTED))
   }
 
-  /** Returns the entries that may be claimed now, and reserves them until `start` or `withdraw`. */
-  admit(entries: readonly EntryName[], interruptions: readonly number[]): EntryName[] {
-    const admitted: EntryName[] = []
-    for (const [index, entry] of entries.entries()) {
-      const job = { ...this.#riskOf(entry, interruptions[index] ?? 0), untilMs: Number.POSITIVE_INFINITY }
-      if (job.isInterrupted) this.#deferred.set(entry.name, job)
-      if (this.defers(entry)) continue
-      this.#deferred.delete(entry.name)
-      if (job.isInterrupted) this.#client.interrupted.add(job)
-      this.#admitted.set(entry.name, job)
-      admitted.push(entry)
-    }
-    return admitted
+  /** Returns whether a job with this risk may be claimed now, and then keeps its room until `start` or `withdraw`. */
+  reserve(risk: number): boolean {
+    if (!this.#defers(risk)) return this.#reserved.push(this.#newJob(risk)) > 0
+    this.#hasDeferred ||= has(risk, INTERRUPTED)
+    return false
   }
 
-  /** Records that an admitted entry runs. */
-  start(entry: { readonly path: string }): void {
-    const job = this.#admitted.get(nodeNameOf(entry.path)) as Job
+  /** Records that a claimed entry runs. */
+  start(entry: { readonly risk: number }): void {
+    const { risk } = entry
+    if (risk === 0) return
+    const index = this.#reserved.findIndex((job) => job.risk === risk)
+    const job = (index < 0 ? undefined : this.#reserved.splice(index, 1)[0]) ?? this.#newJob(risk)
     job.untilMs = this.#zk.runtime.clock.monotonicMs() + this.#blockingMsMax
-    this.#admitted.delete(job.name)
     this.#running.set(entry, job)
   }
 
@@ -113,7 +106,7 @@ export class CrashIsolation {
     const job = this.#running.get(entry)
     this.#running.delete(entry)
     if (job === undefined || !this.#client.interrupted.delete(job)) return
-    const isCleared = hasSucceeded && job.isSuspect
+    const isCleared = hasSucceeded && has(job.risk, SUSPECT)
     if (isCleared) this.#client.cleared = { sessionId: this.#zk.sessionId, count: this.#clearedCount + 1 }
     // Wake only as many consumers as may start a job. Waking all at each end would take quadratic time.
     let wakeCount = isCleared ? 2 : 1
@@ -134,18 +127,22 @@ export class CrashIsolation {
     this.#client.waiting.delete(this)
   }
 
-  /** Cancels the reservations that `admit` made for entries that have not started. */
+  /** Cancels the reservations of the jobs that have not started. */
   withdraw(): void {
-    for (const job of this.#admitted.values()) this.#client.interrupted.delete(job)
-    this.#admitted.clear()
+    for (const job of this.#reserved) this.#client.interrupted.delete(job)
+    this.#reserved = []
   }
 
-  #riskOf({ name, attempts }: EntryName, interruptions: number): Risk {
-    const attempt = attempts + interruptions + 1
-    // An entry without attempts left is no risk, because it moves to `failed` without running.
-    const isInterrupted = interruptions > 0 && attempt <= this.#attemptsMax
-    const isLast = attempt === this.#attemptsMax
-    return { name, isInterrupted, isLast, isSuspect: isInterrupted && (isLast || interruptions > 1) }
+  #newJob(risk: number): Job {
+    const job = { risk, untilMs: Number.POSITIVE_INFINITY }
+    if (has(risk, INTERRUPTED)) this.#client.interrupted.add(job)
+    return job
+  }
+
+  #defers(risk: number): boolean {
+    if (this.#hasConflict(risk)) return true
+    // While any job is deferred, run jobs on their final attempt one at a time. Overlapping ones could starve the deferred job.
+    return risk === LAST && this.#hasDeferred && this.#count(this.#running.values(), (job) => has(job.risk, LAST)) > 0
   }
 
   get #clearedCount(): number {
@@ -153,11 +150,11 @@ export class CrashIsolation {
     return sessionId === this.#zk.sessionId ? count : 0
   }
 
-  #hasConflict(risk: Risk): boolean {
+  #hasConflict(risk: number): boolean {
     const { interrupted } = this.#client
-    if (risk.isSuspect && this.#count(interrupted, (job) => job.isSuspect) > this.#clearedCount) return true
-    const neighbours = [this.#running.values(), this.#admitted.values(), risk.isInterrupted ? interrupted : []]
-    return neighbours.some((jobs) => this.#count(jobs, (job) => conflict(job, risk)) > 0)
+    if (has(risk, SUSPECT) && this.#count(interrupted, (job) => has(job.risk, SUSPECT)) > this.#clearedCount) return true
+    const neighbours = [this.#running.values(), this.#reserved, has(risk, INTERRUPTED) ? interrupted : []]
+    return neighbours.some((jobs) => this.#count(jobs, (job) => conflict(job.risk, risk)) > 0)
   }
 
   /** Counts the jobs that pass a test and still block others. */

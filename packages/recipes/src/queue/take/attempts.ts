@@ -8,13 +8,10 @@
 // If an ACL or a hard quota refuses the child, each client counts its own claims in memory.
 
 import { isZooKeeperError, type Stat, type ZooKeeper } from '@tskeeper/client'
-import type { UnknownOptionHints } from '../argument-rules.ts'
-import { layouts } from '../client-internals.ts'
-import { rootClientOf } from '../nodes/directory.ts'
-import { retryAcrossSessions, retryInSession } from '../session/retry.ts'
-
-/** The name of the temporary child that counts a claim. */
-export const ATTEMPT_NODE_NAME = '_tskeeper_attempt'
+import type { UnknownOptionHints } from '../../argument-rules.ts'
+import { layouts } from '../../client-internals.ts'
+import { rootClientOf } from '../../nodes/directory.ts'
+import { retryAcrossSessions, retryInSession } from '../../session/retry.ts'
 
 /** Other libraries set these for each job or worker. */
 export const QUEUE_OPTION_HINTS: UnknownOptionHints = {
@@ -36,11 +33,6 @@ export interface JobAttempt {
   readonly undo: () => Promise<void>
 }
 
-/** The number of times an entry has been claimed since it was created or renamed, computed from its Stat. */
-export function claimCountOf(stat: Stat): number {
-  return (stat.cversion >> 1) - stat.aversion
-}
-
 /** The number of attempts at an entry that ended without a result, for example because the job crashed its process. */
 export async function interruptionsOf(zk: ZooKeeper, queue: string, name: string, signal: AbortSignal): Promise<number> {
   // Ignore NO_AUTH here, because the claim that follows will report it.
@@ -49,10 +41,10 @@ export async function interruptionsOf(zk: ZooKeeper, queue: string, name: string
       isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error),
     )
   const stat = await statOf(layouts.ENTRIES_DIRECTORY)
-  if (stat === null || claimCountOf(stat) <= 0) return 0
+  if (stat === null || layouts.claimCountOf(stat) <= 0) return 0
   // Check for a live claim: the counted attempt may be another consumer's running one, not an interruption.
   const [claim, entry] = await Promise.all([statOf(layouts.CLAIMS_DIRECTORY), statOf(layouts.ENTRIES_DIRECTORY)])
-  return claim === null && entry !== null ? claimCountOf(entry) : 0
+  return claim === null && entry !== null ? layouts.claimCountOf(entry) : 0
 }
 
 /** Counts a claim. `stat` is the entry's Stat after the claim. `isCounted` says whether the claim created the temporary child. */
@@ -64,7 +56,7 @@ export function countJobAttempt(zk: ZooKeeper, path: string, stat: Stat, isCount
   const before = counts.get(key) ?? 0
   // An administrator's change of the ACL also raises `aversion` and so looks like an undone claim. Keep the difference from going
   // negative.
-  const count = before + 1 + Math.max(0, claimCountOf(stat) - (isCounted ? 1 : 0))
+  const count = before + 1 + Math.max(0, layouts.claimCountOf(stat) - (isCounted ? 1 : 0))
   if (isCounted) return { count, undo: () => rewriteAcl(zk, path, stat.aversion) }
   counts.delete(key)
   counts.set(key, before + 1)

@@ -1,8 +1,8 @@
 // The errors with which a handler ends a job without using up an attempt.
 
-import { rules } from '../argument-rules.ts'
-import { checks } from '../client-internals.ts'
-import { RANK_MAX } from './entry-name.ts'
+import { rules } from '../../argument-rules.ts'
+import { checks } from '../../client-internals.ts'
+import { RANK_MAX } from '../entry-name.ts'
 
 /** A job that is given back never runs out of attempts, so it must not return at once. */
 const DELAY_MS_MIN = 1_000

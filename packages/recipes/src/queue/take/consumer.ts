@@ -1,26 +1,26 @@
 // The loop behind `process`: takes entries while a slot is free, runs the handler, and acknowledges, retries or fails each entry.
 //
-// A busy consumer sends three things in a row: a listing of the queue, the acknowledgements of the finished jobs, and the claims for their
-// slots. The listing need not wait for an fsync then. Servers apply a session's writes in order, so each slot is free when its claim is
-// applied, and the next handler starts only after the acknowledgement's reply.
+// A busy consumer sends the acknowledgements of its finished jobs, and directly behind them the claims for their slots. Servers apply a
+// session's writes in order, so each slot is free when its claim is applied, and the next handler starts only after the
+// acknowledgement's reply. A consumer that must list the queue does so ahead of both, where the listing waits for no fsync.
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { failureReasonText, type Rule, rules } from '../argument-rules.ts'
-import { checks, loggerOf } from '../client-internals.ts'
-import { nodeNameOf } from '../nodes/directory.ts'
-import { handlerBackoffMs, repeatAcrossSessions } from '../session/background-loop.ts'
-import { Cancellation, pause, unlessAborted, untilAborted } from '../session/cancellation.ts'
-import { combineAbortSignals, isCausedByAbort } from '../session/lease-loss-signal.ts'
-import { isClientTerminated, isQuotaOrMemoryError, isSessionExpiredError } from '../session/retry.ts'
-import { runWithTimeLimit, TIME_LIMIT_RULE } from '../session/time-limit.ts'
+import { failureReasonText, type Rule, rules } from '../../argument-rules.ts'
+import { checks, loggerOf } from '../../client-internals.ts'
+import { nodeNameOf } from '../../nodes/directory.ts'
+import { handlerBackoffMs, repeatAcrossSessions } from '../../session/background-loop.ts'
+import { Cancellation, pause, unlessAborted, untilAborted } from '../../session/cancellation.ts'
+import { combineAbortSignals, isCausedByAbort } from '../../session/lease-loss-signal.ts'
+import { isClientTerminated, isQuotaOrMemoryError, isSessionExpiredError } from '../../session/retry.ts'
+import { runWithTimeLimit, TIME_LIMIT_RULE } from '../../session/time-limit.ts'
 import { QUEUE_OPTION_HINTS } from './attempts.ts'
-import { settlesWithin } from './client-wait-queue.ts'
+import { settlesWithin } from '../client-wait-queue.ts'
 import { CrashIsolation, type QueueSettings } from './crash-isolation.ts'
-import { RANK_MAX } from './entry-name.ts'
-import type { QueueListing } from './entry-picker.ts'
-import type { ConsumerSlots } from './entry-taker.ts'
+import { RANK_MAX } from '../entry-name.ts'
+import type { QueueListing } from '../backlog-cache.ts'
+import type { ConsumerSlots } from './taker-states.ts'
 import { giveBackDelayOf, isAbortBy } from './give-back-error.ts'
-import { mayBeAtCountQuota } from './quota-reserve.ts'
+import { mayBeAtCountQuota } from '../quota-reserve.ts'
 import { logFieldsOf, type TakenEntry } from './taken-entry.ts'
 
 /** One attempt at a job. */
@@ -170,9 +170,9 @@ export class Consumer<T> implements ConsumerSlots {
     return (this.#options.concurrency ?? 1) - this.#slots.size + this.#counts.held
   }
 
-  async untilFree(signal: AbortSignal): Promise<void> {
-    while (this.#freeSlots + this.#counts.leaving <= 0) await unlessAborted(signal, this.#untilJobEnds())
-    signal.throwIfAborted()
+  untilFree(signal: AbortSignal): Promise<void> | null {
+    if (this.#freeSlots + this.#counts.leaving > 0) return null
+    return unlessAborted(signal, this.#untilJobEnds()).then(() => this.untilFree(signal) ?? undefined)
   }
 
   async run(): Promise<void> {
@@ -194,8 +194,7 @@ export class Consumer<T> implements ConsumerSlots {
 
   async #startNext(signal: AbortSignal): Promise<boolean> {
     try {
-      while (this.#freeSlots + this.#counts.leaving + this.#counts.finishing <= 0)
-        await unlessAborted(signal, this.#untilJobEnds())
+      await this.untilFree(signal)
       const entries = await this.#source.take(this, signal, this.#listing).finally(() => (this.#listing = null))
       if (entries.length > 0) await this.#start(entries, signal)
       else

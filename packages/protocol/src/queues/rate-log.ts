@@ -17,16 +17,16 @@ const HEADER_BYTES = 4
 const RECORD_BYTES = 12
 const LOG_BYTES = HEADER_BYTES + RECORDS_MAX * RECORD_BYTES
 
-/** The claims in the window that ends with the node's last write, the oldest first. Data of another size counts as no claims. */
-export function claimsInWindow(data: Uint8Array, mtimeMs: number, windowMs: number): ClaimRecord[] {
+/** The claims in the window that ends at `nowMs`, the oldest first. Data of another size counts as no claims. */
+export function claimsInWindow(data: Uint8Array, mtimeMs: number, windowMs: number, nowMs: number): ClaimRecord[] {
   if (data.length !== LOG_BYTES) return []
   const view = new DataView(data.buffer, data.byteOffset, LOG_BYTES)
   const records: ClaimRecord[] = []
   // A time in the future is cut to the present. Otherwise a clock that is set back by a day would stop the queue for a day.
   for (let at = HEADER_BYTES; at < LOG_BYTES; at += RECORD_BYTES)
-    records.push({ count: view.getUint32(at), timeMs: Math.min(view.getFloat64(at + 4), mtimeMs) })
-  records.push({ count: view.getUint32(0), timeMs: mtimeMs })
-  return records.filter(({ count, timeMs }) => count > 0 && timeMs + windowMs > mtimeMs)
+    records.push({ count: view.getUint32(at), timeMs: Math.min(view.getFloat64(at + 4), mtimeMs, nowMs) })
+  records.push({ count: view.getUint32(0), timeMs: Math.min(mtimeMs, nowMs) })
+  return records.filter(({ count, timeMs }) => count > 0 && timeMs + windowMs > nowMs)
 }
 
 /** The data for a transaction with `newCount` claims. `earlier` is a result of `claimsInWindow`. */

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { claimsInWindow, encodeRateLog } from '../../src/queue/rate-log.ts'
+import { claimsInWindow, encodeRateLog } from '../../src/queues/rate-log.ts'
 
 const WINDOW_MS = 60_000
 

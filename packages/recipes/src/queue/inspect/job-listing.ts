@@ -1,12 +1,11 @@
 // Lists the waiting, delayed and running jobs of a queue without taking them.
 
-import { decodeText, isZooKeeperError, type NodeValue, ZooKeeperError } from '@tskeeper/client'
-import { checks, layouts } from '../client-internals.ts'
-import { nodeNameOf, readNode } from '../nodes/directory.ts'
-import { withRecipeTimeout } from '../session/cancellation.ts'
-import { claimCountOf } from './attempts.ts'
-import { compareEntries, type EntryName, isDelayed, parseEntryName } from './entry-name.ts'
-import type { EntryQueue, Job } from './entry-queue.ts'
+import { decodeText, isZooKeeperError, type NodeValue, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { checks, layouts } from '../../client-internals.ts'
+import { nodeNameOf, readNode } from '../../nodes/directory.ts'
+import { withRecipeTimeout } from '../../session/cancellation.ts'
+import { type EntryName, isDelayed, parseEntryName } from '../entry-name.ts'
+import type { EntryQueue, Job } from '../entry-queue.ts'
 
 /** The states of the jobs in a queue, as `jobCounts` counts them. Failed jobs are in a queue of their own. */
 export type JobState = 'waiting' | 'delayed' | 'running'
@@ -52,7 +51,9 @@ export interface JobWorker {
 }
 
 /** How many payloads a listing reads at a time. */
-export const PAGE = 32
+const PAGE = 32
+/** How many names a member is asked for at a time. */
+const NAMES_PAGE = 512
 
 /**
  * Returns a job's id, which `tskeeper queue` and the console show. Unlike the path, it stays the same from `put` through retries to
@@ -73,35 +74,46 @@ export async function* listJobs<T>(
   state: JobState,
   { limit = Number.POSITIVE_INFINITY, after, signal }: JobListOptions,
 ): AsyncGenerator<ListedJob<Job<T, Uint8Array>>> {
-  const step = <R>(task: (signal: AbortSignal) => Promise<R>): Promise<R> =>
-    withRecipeTimeout(queue.zk, `listing the jobs of ${queue.path}`, signal === undefined ? {} : { signal }, task)
-  const names = await step((signal) => namesOf(queue, state, after, signal))
-  // Jobs that have ended meanwhile do not count toward the limit, so only the last page is short.
-  for (let start = 0, wanted = limit; start < names.length && wanted > 0;) {
-    const page = names.slice(start, start + Math.min(PAGE, wanted))
-    const read = await step((signal) => Promise.all(page.map((name) => readListedJob(queue, state, name, signal))))
-    const jobs = read.filter((job) => job !== null)
-    start += page.length
-    wanted -= jobs.length
-    yield* jobs
+  if (after !== undefined && parseEntryName(nodeNameOf(after)) === null)
+    throw new ZooKeeperError('BAD_ARGUMENTS', `after must be the path of a listed job, and is ${JSON.stringify(after)}`)
+  const step = stepsOf(queue.zk, `listing the jobs of ${queue.path}`, signal)
+  let wanted = limit
+  for await (const names of pagesOf(queue, state, after === undefined ? null : nodeNameOf(after), step)) {
+    // Jobs that have ended meanwhile do not count toward the limit, so only the last page is short.
+    while (names.length > 0 && wanted > 0) {
+      const page = names.splice(0, wanted)
+      const read = await step((signal) => Promise.all(page.map((name) => readListedJob(queue, state, name, signal))))
+      const jobs = read.filter((job) => job !== null)
+      wanted -= jobs.length
+      yield* jobs
+    }
+    if (wanted <= 0) return
   }
 }
 
-async function namesOf<T>(
-  queue: EntryQueue<T>,
-  state: JobState,
-  after: string | undefined,
-  signal: AbortSignal,
-): Promise<EntryName[]> {
-  const last = after === undefined ? undefined : parseEntryName(nodeNameOf(after))
-  if (last === null)
-    throw new ZooKeeperError('BAD_ARGUMENTS', `after must be the path of a listed job, and is ${JSON.stringify(after)}`)
-  const [backlog, claims] = await queue.readListing(signal)
-  const [claimed, nowMs] = [new Set(claims), queue.zk.runtime.clock.nowMs()]
-  const stateOf = (entry: EntryName): JobState => jobStateOf(claimed.has(entry.name), queue.dueMs(entry), nowMs)
-  const compare = (left: EntryName, right: EntryName): number =>
-    (state === 'delayed' ? queue.dueMs(left) - queue.dueMs(right) : 0) || compareEntries(left, right)
-  return [...backlog.all()].filter((entry) => stateOf(entry) === state && (!last || compare(last, entry) < 0)).sort(compare)
+/** Runs each step of an iteration with the client's deadline for recipes. */
+export type Steps = <R>(task: (signal: AbortSignal) => Promise<R>) => Promise<R>
+
+export function stepsOf(zk: ZooKeeper, what: string, signal: AbortSignal | undefined): Steps {
+  return (task) => withRecipeTimeout(zk, what, signal === undefined ? {} : { signal }, task)
+}
+
+/** The entries in a state, a few at a time. It leaves out those that are put after its start, so it ends however fast they come. */
+export async function* pagesOf<T>(
+  { zk, extension, isRankTime }: EntryQueue<T>,
+  state: checks.queues.JobQuery<'page'>['state'],
+  first: string | null,
+  step: Steps,
+): AsyncGenerator<EntryName[]> {
+  const query = { kind: 'page', state, nowMs: zk.runtime.clock.nowMs(), isRankTime, count: NAMES_PAGE } as const
+  let after = first
+  let zxid: number | null = null
+  do {
+    const page: checks.queues.JobQueries['page']['answer'] = await step((signal) => extension.ask({ ...query, after, zxid }, signal))
+    const entries = page.names.flatMap((name) => parseEntryName(name) ?? [])
+    for (let start = 0; start < entries.length; start += PAGE) yield entries.slice(start, start + PAGE)
+    ;({ next: after, zxid } = page)
+  } while (after !== null)
 }
 
 export function jobStateOf(isClaimed: boolean, dueMs: number, nowMs: number): JobState {
@@ -133,7 +145,7 @@ export async function readListedJob<T>(
     data: node?.data ?? null,
     queuedAtMs: node?.stat.ctime ?? null,
     dueMs: isDelayed({ retryAtMs: dueMs }) ? dueMs : null,
-    attempts: entry.attempts + (node === undefined ? 0 : Math.max(0, claimCountOf(node.stat))),
+    attempts: entry.attempts + (node === undefined ? 0 : Math.max(0, layouts.claimCountOf(node.stat))),
     worker: claim === undefined ? null : workerOf(claim),
   }
   const decode = (): Job<T, Uint8Array> => {

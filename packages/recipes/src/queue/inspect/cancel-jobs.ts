@@ -11,18 +11,16 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { expectingErrors, layouts } from '../client-internals.ts'
-import { ensureDirectory, nodeNameOf, parentPathOf, readNode } from '../nodes/directory.ts'
-import { hasHiddenPasswords, lastingAcl } from '../nodes/existing-acl.ts'
-import { unlessAborted } from '../session/cancellation.ts'
-import { retryAcrossSessions } from '../session/retry.ts'
-import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
-import { claimCountOf } from './attempts.ts'
-import { type QueueBacklog } from './backlog.ts'
-import { readBacklog } from './backlog-cache.ts'
-import { deduplicationKeyPrefix, type EntryName, jobIdOf, parseEntryName, retryEntryName } from './entry-name.ts'
-import { EntryWriter } from './entry-writer.ts'
-import { withFreedQuota } from './quota-reserve.ts'
+import { expectingErrors, layouts } from '../../client-internals.ts'
+import { ensureDirectory, nodeNameOf, parentPathOf, readNode } from '../../nodes/directory.ts'
+import { hasHiddenPasswords, lastingAcl } from '../../nodes/existing-acl.ts'
+import { unlessAborted } from '../../session/cancellation.ts'
+import { retryAcrossSessions } from '../../session/retry.ts'
+import { WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
+import type { QueueExtension } from '../queue-extension.ts'
+import { deduplicationKeyPrefix, type EntryName, jobIdOf, parseEntryName, retryEntryName } from '../entry-name.ts'
+import { EntryWriter } from '../put/entry-writer.ts'
+import { withFreedQuota } from '../quota-reserve.ts'
 
 /** Selects jobs to cancel: one by its id or by the path that `put` returned, or all with a deduplication key. */
 export type JobSelector = string | null | { readonly deduplicationKey: string }
@@ -30,6 +28,7 @@ export type JobSelector = string | null | { readonly deduplicationKey: string }
 interface QueueLocation {
   readonly zk: ZooKeeper
   readonly path: string
+  readonly extension: QueueExtension
 }
 
 export interface JobQueue extends QueueLocation {
@@ -42,8 +41,8 @@ export async function cancelJobs(queue: JobQueue, jobs: JobSelector, signal: Abo
   if (jobs === null) return false
   const wanted = await selectEntries(queue, jobs, signal)
   // Track the jobs by their names, so that a later job with the same key is not cancelled.
-  const findAgain = (): Promise<EntryName[]> =>
-    readFreshBacklog(queue, signal).then((backlog) => wanted.flatMap((entry) => presentEntry(backlog, entry) ?? []))
+  const findAgain = async (): Promise<EntryName[]> =>
+    (await Promise.all(wanted.map((entry) => presentEntry(queue, entry, signal)))).filter((entry) => entry !== null)
   return await WriteOutcomeTracker.reported(entriesOf(queue), async (changes) => {
     for (let entries = wanted; ; entries = await findAgain()) {
       const outcomes = []
@@ -80,11 +79,11 @@ export async function endDelay(
 /** The entry that a job has now, given its id or any path that it has had in this queue. `call` names the method in errors. */
 export async function findEntry(queue: QueueLocation, job: string, call: string, signal: AbortSignal): Promise<EntryName | null> {
   const named = entryAt(queue, job, call)
-  const backlog = await readFreshBacklog(queue, signal)
-  if (named !== null) return presentEntry(backlog, named)
-  const names = backlog.withId(job)
-  if (names.length <= 1) return parseEntryName(names[0] ?? '')
-  const paths = names.map((name) => `${entriesOf(queue)}/${name}`).sort()
+  if (named !== null) return await presentEntry(queue, named, signal)
+  // The id of one of kazoo's entries is its whole name.
+  const entries = (await lookUp(queue, 'id', job, signal)).filter(({ name }) => jobIdOf(name) === job)
+  if (entries.length <= 1) return entries[0] ?? null
+  const paths = entries.map(({ name }) => `${entriesOf(queue)}/${name}`).sort()
   throw new ZooKeeperError(
     'BAD_ARGUMENTS',
     `several copies of a job have the id ${job}, so name one by its path: ${paths.join(', ')}`,
@@ -107,20 +106,21 @@ async function selectEntries(queue: JobQueue, jobs: NonNullable<JobSelector>, si
   }
   const key = deduplicationKeyPrefix(jobs.deduplicationKey)
   await unlessAborted(signal, EntryWriter.of(queue.zk, queue.path).settled(key))
-  return (await readFreshBacklog(queue, signal)).withKey(key).flatMap((name) => parseEntryName(name) ?? [])
+  return await lookUp(queue, 'key', key, signal)
 }
 
 /** Follows an entry through its retries, and through `endDelay`, which can change its rank. */
-function presentEntry(backlog: QueueBacklog, { name, firstName }: EntryName): EntryName | null {
-  const isSame = (other: EntryName | null): boolean =>
-    layouts.withRank(other?.firstName ?? '', 0) === layouts.withRank(firstName, 0)
-  const renamed = backlog.currentName(firstName)
-  return (renamed === undefined ? backlog.withId(jobIdOf(name)) : [renamed]).map(parseEntryName).find(isSame) ?? null
+async function presentEntry(queue: QueueLocation, { name, firstName }: EntryName, signal: AbortSignal): Promise<EntryName | null> {
+  const entries = await lookUp(queue, 'id', jobIdOf(name), signal)
+  const isSame = (other: EntryName): boolean => layouts.withRank(other.firstName, 0) === layouts.withRank(firstName, 0)
+  return entries.find((other) => other.name === name) ?? entries.find(isSame) ?? null
 }
 
-async function readFreshBacklog(queue: QueueLocation, signal: AbortSignal): Promise<QueueBacklog> {
+/** The entries with an id or a key, as new as the call. */
+async function lookUp(queue: QueueLocation, by: 'id' | 'key', text: string, signal: AbortSignal): Promise<EntryName[]> {
   await retryAcrossSessions(queue.zk, signal, () => queue.zk.sync(entriesOf(queue)))
-  return await readBacklog(queue.zk, entriesOf(queue), signal)
+  const [names = []] = await queue.extension.ask({ kind: 'find', by, texts: [text] }, signal)
+  return names.flatMap((name) => parseEntryName(name) ?? [])
 }
 
 /** The operation that creates an entry again, due at `dueMs`, with its data, ACL and attempts. Null if the entry is gone. */
@@ -143,7 +143,7 @@ async function copyOf(
     const message = `the ACL of ${path} cannot be copied without the permission admin: give the queue the option acl`
     throw new ZooKeeperError('NO_AUTH', message, { path })
   }
-  const attempts = entry.attempts + Math.max(0, claimCountOf(node.stat))
+  const attempts = entry.attempts + Math.max(0, layouts.claimCountOf(node.stat))
   return {
     type: 'create',
     path: `${entriesOf(queue)}/${retryEntryName({ firstName, attempts: 0, retryAtMs: 0 }, attempts, dueMs)}`,

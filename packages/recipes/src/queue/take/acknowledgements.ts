@@ -12,7 +12,7 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { checks, expectingErrors } from '../client-internals.ts'
+import { checks, expectingErrors } from '../../client-internals.ts'
 
 /** The most characters in the paths of one transaction, far below the servers' request size limit. */
 const PATH_LENGTH_MAX = 16 * 1024

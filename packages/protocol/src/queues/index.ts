@@ -1,0 +1,8 @@
+// How a queue's jobs are ordered, counted and chosen. Servers and clients share it, so both hand out the same jobs in the same order.
+
+export * from './job-choice.ts'
+export * from './job-index.ts'
+export * from './job-queries.ts'
+export * from './queue-extension.ts'
+export * from './rate-log.ts'
+export * from './sorted-list.ts'

@@ -1,0 +1,188 @@
+// The jobs of one queue, by id, by key and in each order that a request needs. It holds only names. A server feeds it from its tree, and a
+// client from listings and a watch.
+
+import {
+  compareEntries,
+  dueMs,
+  type EntryName,
+  isDelayed,
+  isRepeatedRetry,
+  jobIdOf,
+  keyPrefixOf,
+  parseEntryName,
+} from '../layouts/queue.ts'
+import { SortedList } from './sorted-list.ts'
+
+/** Entries by a text that nearly always belongs to one: copies of a job share its id, and `requeue` ignores keys. */
+class EntryTable {
+  readonly #entries = new Map<string, EntryName | Map<string, EntryName>>()
+
+  get(text: string, name: string): EntryName | undefined {
+    const found = this.#entries.get(text)
+    return found instanceof Map ? found.get(name) : found?.name === name ? found : undefined
+  }
+
+  all(text: string): Iterable<EntryName> {
+    const found = this.#entries.get(text)
+    return found instanceof Map ? found.values() : found === undefined ? [] : [found]
+  }
+
+  add(text: string, entry: EntryName): void {
+    const found = this.#entries.get(text)
+    if (found === undefined) this.#entries.set(text, entry)
+    else this.#entries.set(text, (found instanceof Map ? found : new Map([[found.name, found]])).set(entry.name, entry))
+  }
+
+  delete(text: string, { name }: EntryName): void {
+    const found = this.#entries.get(text)
+    if (!(found instanceof Map && found.delete(name) && found.size > 0)) this.#entries.delete(text)
+  }
+}
+
+export class JobIndex {
+  /** The total length of all entry names. */
+  nameLength = 0
+  /** The entries with and without a claim, in the queue's order. */
+  readonly running: SortedList<EntryName> = new SortedList(compareEntries)
+  readonly free: SortedList<EntryName> = new SortedList(compareEntries)
+  /** The free entries that were delayed or put back, by the time in their names. */
+  readonly retries: SortedList<EntryName> = new SortedList(compareRetries)
+  /** The free entries that have a due time in a delay queue, by that time. */
+  readonly timed: SortedList<EntryName> = new SortedList((left, right) => compareDueTimes(left, right, true))
+  /** The free entries without those that keep failing, and without retries that `advance` has not reached: nobody steps over those. */
+  readonly ready: SortedList<EntryName> = new SortedList(compareEntries)
+  /** The entries that keep failing, as far as `advance` has reached them. Two orders, because all types of queue at a path share an index. */
+  readonly repeatersByTime: SortedList<EntryName> = new SortedList(compareRetries)
+  readonly repeatersByRank: SortedList<EntryName> = new SortedList(compareRepeaters)
+  readonly #byId = new EntryTable()
+  readonly #byKey = new EntryTable()
+  readonly #claims = new Set<string>()
+  /** The last of `retries` that `advance` has reached. It may be gone. */
+  #reached: EntryName | undefined
+
+  get size(): number {
+    return this.free.size + this.running.size
+  }
+
+  get(name: string): EntryName | undefined {
+    return this.#byId.get(lastingIdOf(name), name)
+  }
+
+  /** For one of kazoo's entries, it also finds the names that retries have given it. */
+  withId(id: string): Iterable<EntryName> {
+    return this.#byId.all(lastingIdOf(id))
+  }
+
+  /** `key` is a `keyPrefix`. */
+  withKey(key: string): Iterable<EntryName> {
+    return this.#byKey.all(key)
+  }
+
+  isClaimed(name: string): boolean {
+    return this.#claims.has(name)
+  }
+
+  /** Ignores a known name, and one that is no entry's. */
+  add(name: string): void {
+    const entry = this.get(name) === undefined ? parseEntryName(name) : null
+    if (entry === null) return
+    this.#enter(entry, 'add')
+    this.nameLength += name.length
+  }
+
+  delete(name: string): void {
+    const entry = this.get(name)
+    if (entry === undefined) return
+    this.#enter(entry, 'delete')
+    this.nameLength -= name.length
+  }
+
+  /** Records that a claim exists or not. Its entry need not. */
+  setClaim(name: string, isClaimed: boolean): void {
+    if (this.#claims.has(name) === isClaimed) return
+    const entry = this.get(name)
+    this.#claims[isClaimed ? 'add' : 'delete'](name)
+    if (entry === undefined) return
+    this.#sort(entry, !isClaimed, 'delete')
+    this.#sort(entry, isClaimed, 'add')
+  }
+
+  /** Replaces the entries with those in a listing of their directory. */
+  setEntries(names: readonly string[]): void {
+    const listed = new Set(names)
+    for (const { name } of [...this.free.from(), ...this.running.from()]) if (!listed.has(name)) this.delete(name)
+    for (const name of names) this.add(name)
+  }
+
+  /** Replaces the claims with those in a listing of their directory. */
+  setClaims(names: readonly string[]): void {
+    const listed = new Set(names)
+    for (const name of this.#claims) if (!listed.has(name)) this.setClaim(name, false)
+    for (const name of names) this.setClaim(name, true)
+  }
+
+  /**
+   * Sorts up to `countMax` retries in or out by the clock of the index's owner. That only saves work: each choice checks the due times
+   * against its caller's clock, so no caller can change what another gets.
+   */
+  advance(nowMs: number, countMax: number): void {
+    for (let left = countMax; left > 0; left--) {
+      const last = this.#reached
+      const isTooFar = last !== undefined && last.retryAtMs > nowMs
+      const entry = isTooFar ? last : this.unreached().next().value
+      if (entry === undefined || (!isTooFar && entry.retryAtMs > nowMs)) return
+      const current = this.get(entry.name)
+      if (current !== undefined && !this.isClaimed(entry.name)) this.#sortReached(current, isTooFar ? 'delete' : 'add')
+      this.#reached = isTooFar ? this.retries.lastBefore((other) => compareRetries(other, entry) >= 0) : entry
+    }
+  }
+
+  /** The retries that `advance` has not reached, by time. */
+  unreached(): Generator<EntryName, undefined> {
+    return this.retries.from((entry) => !this.#isReached(entry))
+  }
+
+  #isReached(entry: EntryName): boolean {
+    return this.#reached !== undefined && compareRetries(entry, this.#reached) <= 0
+  }
+
+  #enter(entry: EntryName, change: 'add' | 'delete'): void {
+    const key = keyPrefixOf(entry.name)
+    this.#byId[change](lastingIdOf(entry.name), entry)
+    if (key !== null) this.#byKey[change](key, entry)
+    this.#sort(entry, this.#claims.has(entry.name), change)
+  }
+
+  #sort(entry: EntryName, isClaimed: boolean, change: 'add' | 'delete'): void {
+    if (isClaimed) return void this.running[change](entry)
+    this.free[change](entry)
+    if (isDelayed({ retryAtMs: dueMs(entry, true) })) this.timed[change](entry)
+    if (entry.retryAtMs > 0) this.retries[change](entry)
+    if (entry.retryAtMs === 0 || this.#isReached(entry)) this.#sortReached(entry, change)
+  }
+
+  #sortReached(entry: EntryName, change: 'add' | 'delete'): void {
+    if (!isRepeatedRetry(entry)) return void this.ready[change](entry)
+    this.repeatersByTime[change](entry)
+    this.repeatersByRank[change](entry)
+  }
+}
+
+/** Like `jobIdOf`, but a name without a UUID loses the prefix of its retries. */
+function lastingIdOf(name: string): string {
+  const id = jobIdOf(name)
+  return id.startsWith('retry-') ? id.replace(/^retry-\d+-\d+-/, '') : id
+}
+
+export function compareDueTimes(left: EntryName, right: EntryName, isRankTime: boolean): number {
+  return dueMs(left, isRankTime) - dueMs(right, isRankTime) || compareEntries(left, right)
+}
+
+export function compareRetries(left: EntryName, right: EntryName): number {
+  return compareDueTimes(left, right, false)
+}
+
+/** Jobs of one priority that keep failing go by their due times, so that they do not starve each other. */
+export function compareRepeaters(left: EntryName, right: EntryName): number {
+  return left.rank - right.rank || compareRetries(left, right)
+}

@@ -1,0 +1,94 @@
+// Counts, pages and lookups. A member answers them from its index, so that a client need not list the queue.
+
+import { compareEntries, dueMs, type EntryName, isDelayed, parseEntryName } from '../layouts/queue.ts'
+import { compareDueTimes, type JobIndex } from './job-index.ts'
+import { merged } from './sorted-list.ts'
+
+export type JobState = 'waiting' | 'delayed' | 'running'
+
+/** The caller's clock decides what is due. */
+interface Clocked {
+  readonly nowMs: number
+  readonly isRankTime: boolean
+}
+
+export interface JobQueries {
+  size: { readonly query: object; readonly answer: number }
+  /** For each id or `keyPrefix`, the names of its entries: at most `COPIES_MAX`. */
+  find: { readonly query: { readonly by: 'id' | 'key'; readonly texts: readonly string[] }; readonly answer: string[][] }
+  /** `oldest` names the candidates for the job that has waited longest. Only their Stats can tell. */
+  count: { readonly query: Clocked; readonly answer: Record<JobState, number> & { readonly oldest: readonly string[] } }
+  /**
+   * `next` is the `after` of the next page, or null at the end. `zxid` is that of the first page, after which new entries are left out.
+   */
+  page: {
+    readonly query: Clocked & {
+      readonly state: JobState | 'all'
+      readonly after: string | null
+      readonly count: number
+      readonly zxid: number | null
+    }
+    readonly answer: { readonly names: readonly string[]; readonly next: string | null; readonly zxid: number | null }
+  }
+}
+
+export type JobQuery<Kind extends keyof JobQueries = keyof JobQueries> = {
+  [Each in Kind]: JobQueries[Each]['query'] & { readonly kind: Each }
+}[Kind]
+
+export const COPIES_MAX = 32
+
+/** Whether the answer shows claims. The caller must then be allowed to list them. */
+export function showsClaims(kind: string): boolean {
+  return kind !== 'size' && kind !== 'find'
+}
+
+/** Visits at most `scanMax` entries of a list, and ends a page after `nameLengthMax` characters. */
+export function answerQuery(index: JobIndex, query: JobQuery, scanMax: number, nameLengthMax: number): unknown {
+  if (query.kind === 'size') return index.size
+  if (query.kind === 'count') return count(index, query, scanMax)
+  if (query.kind === 'page') return page(index, query, scanMax, nameLengthMax)
+  const entriesOf = (text: string): Iterable<EntryName> => (query.by === 'id' ? index.withId(text) : index.withKey(text))
+  return query.texts.map((text) => Array.from(Iterator.from(entriesOf(text)).take(COPIES_MAX), ({ name }) => name))
+}
+
+function count(index: JobIndex, { nowMs, isRankTime }: Clocked, scanMax: number): JobQueries['count']['answer'] {
+  const isDue = (entry: EntryName): boolean => dueMs(entry, isRankTime) <= nowMs
+  const byTime = isRankTime ? index.timed : index.retries
+  const delayed = byTime.countFrom((entry) => !isDue(entry))
+  // A name has either a sequence number or a due time, and the two cannot be compared. So name the oldest job of each kind.
+  let first: EntryName | undefined
+  for (let entry = index.ready.first, left = scanMax; entry !== undefined && left > 0; left--) {
+    const { rank, retryAtMs, sequence } = entry
+    if (retryAtMs === 0 && isDue(entry) && sequence < (first?.sequence ?? Number.POSITIVE_INFINITY)) first = entry
+    const passed = entry
+    const isNext = (other: EntryName): boolean => (retryAtMs === 0 ? other.rank > rank : compareEntries(other, passed) > 0)
+    entry = index.ready.from(isNext).next().value
+  }
+  const oldest = [first, index.retries.first, byTime.first, index.retries.from(isDelayed).next().value]
+  const names = new Set(oldest.flatMap((entry) => (entry !== undefined && isDue(entry) ? entry.name : [])))
+  return { waiting: index.free.size - delayed, running: index.running.size, delayed, oldest: [...names] }
+}
+
+function page(index: JobIndex, query: JobQuery<'page'>, scanMax: number, nameLengthMax: number): JobQueries['page']['answer'] {
+  const { state, nowMs, isRankTime } = query
+  const after = parseEntryName(query.after ?? '')
+  const isDue = (entry: EntryName): boolean => dueMs(entry, isRankTime) <= nowMs
+  const isLater = (entry: EntryName): boolean => after === null || compareEntries(entry, after) > 0
+  const entries =
+    state === 'delayed'
+      ? (isRankTime ? index.timed : index.retries).from(
+          (entry) => !isDue(entry) && (after === null || compareDueTimes(entry, after, isRankTime) > 0),
+        )
+      : state === 'all'
+        ? merged(index.free.from(isLater), index.running.from(isLater), (left, right) => compareEntries(left, right) < 0)
+        : (state === 'running' ? index.running : index.free).from(isLater)
+  const names: string[] = []
+  let [left, length] = [scanMax, 0]
+  for (const entry of entries) {
+    if (state !== 'waiting' || isDue(entry)) length += (names[names.length] = entry.name).length
+    else if (isRankTime && entry.rank > nowMs) break
+    if (names.length >= query.count || length >= nameLengthMax || --left === 0) return { names, next: entry.name, zxid: null }
+  }
+  return { names, next: null, zxid: null }
+}

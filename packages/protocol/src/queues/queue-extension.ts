@@ -1,0 +1,114 @@
+// tskeeper's extension for queues. It adds no type of transaction and no stored data, and other servers refuse or ignore it harmlessly.
+//
+// A write is a multi that ends with a check of `<queue>/entries` with the version `QUEUE_MARKER`. Our leader rewrites it into ordinary
+// operations:
+//
+//   create <queue>/taken/_tskeeper_claim, with a `ClaimRequest`   the claims that the terms, the pause and the limits allow
+//   create <queue>/entries/<name with a key>                      the same, or a check if an entry has that key
+//
+// The marker then fails with BAD_ARGUMENTS while the leader builds its index. It fails with BAD_VERSION if the leader has no memory for
+// one, or lacks the extension.
+//
+// A read is an `exists` of `<queue>/entries` with a suffix. Other servers answer with the Stat alone, or with NO_NODE.
+//
+//   request   path | false | int QUEUE_MARKER | int bytesMax | string: a `JobQuery` or a `Look` as JSON
+//   reply     68 zeros | string: a `QueueReply` as JSON | int count | count * (string name | long czxid | buffer data | Stat)
+//
+// The list has the claims that a `Look` asks for, each with its czxid and its entry.
+
+import type { ByteReader } from '../byte-reader.ts'
+import type { Choice, WorkerTerms } from './job-choice.ts'
+import type { JobQuery } from './job-queries.ts'
+
+export const QUEUE_MARKER = -505
+export const CLAIM_REQUEST_NAME = '_tskeeper_claim'
+/** The most jobs that one request claims, and the most ids or keys that one looks up. */
+export const BATCH_MAX = 64
+/** The most items in a list of `WorkerTerms`. */
+export const TERMS_LIST_MAX = 128
+/** The most bytes of a request's JSON, and of the names or the data in a reply. */
+export const QUEUE_BYTES_MAX: number = 128 * 1024
+
+export interface ClaimRequest {
+  readonly terms: WorkerTerms
+  /** The data of each claim. */
+  readonly text: string
+}
+
+/** Asks which jobs a claim would get. */
+export interface Look {
+  readonly kind: 'look'
+  readonly terms: WorkerTerms
+  /** The mark of the claims that the session has just asked for, or null. */
+  readonly mark: string | null
+  /** Whether to join the member's line if the session has got no claim, and would get none. */
+  readonly waits: boolean
+}
+
+export interface Outlook extends Pick<Choice, 'jobs' | 'deferred'> {
+  /** The number of entries. */
+  readonly size: number
+  readonly hasClaimsDirectory: boolean
+  readonly hasInvalidLimits: boolean
+}
+
+/** `building`: ask again soon. `refused`: the member has no memory for the index. */
+export type QueueReply<Answer> = { readonly answer: Answer } | 'building' | 'refused'
+
+/** A place in a member's line is a child watch of this path, which has no node. Unlike a data watch's, its event reaches no recursive watch. */
+export function linePathOf(entries: string, isRankTime: boolean): string {
+  return `${entries}/${isRankTime ? '_tskeeper_line_by_time' : '_tskeeper_line'}`
+}
+
+/** Whether a multi may use the extension: its last int before the end's header of 9 bytes is the marker. */
+export function endsWithQueueMarker({ view, position, end }: Pick<ByteReader, 'view' | 'position' | 'end'>): boolean {
+  return end - position >= 13 && view.getInt32(end - 13) === QUEUE_MARKER
+}
+
+/** Null if the text is malformed, or exceeds a limit. */
+export function parseClaimRequest(json: string): ClaimRequest | null {
+  const request = parseObject(json)
+  return areTerms(request.terms) && isText(request.text) ? request : null
+}
+
+/** Null if the text is malformed, or exceeds a limit. */
+export function parseQueueRead(json: string): JobQuery | Look | null {
+  const read = parseObject(json)
+  const isClocked = Number.isFinite(read.nowMs)
+  const isPage = ['waiting', 'delayed', 'running', 'all'].includes(read.state) && [read.count, read.zxid ?? 0].every(Number.isFinite)
+  const isValid =
+    read.kind === 'size' ||
+    (read.kind === 'count' && isClocked) ||
+    (read.kind === 'page' && isClocked && isPage && (read.after === null || isText(read.after))) ||
+    (read.kind === 'find' && isList(read.texts, isText) && read.texts.length <= BATCH_MAX) ||
+    (read.kind === 'look' && areTerms(read.terms) && (read.mark === null || isText(read.mark)))
+  return isValid ? read : null
+}
+
+function parseObject(json: string): ReturnType<typeof JSON.parse> {
+  try {
+    return Object(json.length > QUEUE_BYTES_MAX ? null : JSON.parse(json))
+  } catch {
+    return {}
+  }
+}
+
+function areTerms(value: unknown): boolean {
+  const { count, nowMs, isRankTime, attemptsMax, skipped, demoted, yielding, deferred, accepted } = Object(value)
+  return (
+    Number.isInteger(count) &&
+    count <= BATCH_MAX &&
+    typeof isRankTime === 'boolean' &&
+    [nowMs, attemptsMax].every(Number.isFinite) &&
+    [skipped, demoted].every((list) => isList(list, isText)) &&
+    [yielding === null ? [] : yielding, deferred, accepted === null ? [] : accepted].every((list) => isList(list, Number.isFinite))
+  )
+}
+
+function isText(value: unknown): boolean {
+  return typeof value === 'string'
+}
+
+function isList(value: unknown, isItem: (item: unknown) => boolean): boolean {
+  return Array.isArray(value) && value.length <= TERMS_LIST_MAX && value.every(isItem)
+}

@@ -1,0 +1,114 @@
+// Waits for a queue's entries and claims them, for `take`, `poll` and `process`. It runs the states of `taker-states.ts`.
+
+import { isZooKeeperError } from '@tskeeper/client'
+import { checks } from '../../client-internals.ts'
+import { unlessAborted } from '../../session/cancellation.ts'
+import { backOffUntilConnected, isQuotaOrMemoryError, isSessionExpiredError, untilConnected } from '../../session/retry.ts'
+import type { QueueListing } from '../backlog-cache.ts'
+import { QuotaStandstill } from '../quota-reserve.ts'
+import type { EntryClaimer } from './entry-claimer.ts'
+import { LeaderRoute } from './leader-route.ts'
+import { ListingRoute } from './listing-route.ts'
+import { LinePlace } from './member-line.ts'
+import { NamedClaims, type TakenQueue } from './named-claims.ts'
+import type { TakenEntry } from './taken-entry.ts'
+import {
+  type ConsumerSlots,
+  isWaitingState,
+  nextState,
+  type Step,
+  stateOnRoute,
+  type TakerState,
+  usesExtension,
+} from './taker-states.ts'
+
+/** Caps the backoff, so that a consumer kept out of the wait queue by a quota or memory limit retries within a second. */
+const REFUSALS_COUNTED_MAX = 6
+/** A member may see jobs that the leader does not grant. Each empty claim is logged, so after this many in a row the call backs off. */
+const MISSES_MAX = 2
+/** For this long, a call begins with what the last one has found. */
+const FRESH_MS = 1_000
+
+/** The capacity of `take` and `poll`. */
+export const ONE_SLOT: ConsumerSlots = { free: 1, isolation: null }
+
+export class EntryTaker {
+  readonly #queue: TakenQueue
+  readonly #leader: LeaderRoute
+  readonly #listing: ListingRoute
+  #last: { readonly state: TakerState; readonly atMs: number } | null = null
+
+  constructor(queue: TakenQueue, claimer: EntryClaimer) {
+    const named = new NamedClaims(queue, claimer)
+    this.#queue = queue
+    this.#leader = new LeaderRoute(queue, claimer, named)
+    this.#listing = new ListingRoute(queue, claimer, named)
+  }
+
+  /** Sends a listing of the queue before it returns. Null if `take` would not begin with one. */
+  listAhead(signal: AbortSignal): Promise<QueueListing> | null {
+    const begins = this.#firstState() === 'alone' && this.#queue.zk.state === 'connected' && !signal.aborted
+    return begins ? this.#listing.list(signal) : null
+  }
+
+  /**
+   * Claims entries. Returns none if crash isolation defers all due jobs, or if none is free and the call does not wait. Its first step
+   * may use the listing `ahead`.
+   */
+  async take(
+    slots: ConsumerSlots,
+    signal: AbortSignal,
+    { waits = true, ahead = null }: { readonly waits?: boolean; readonly ahead?: Promise<QueueListing> | null } = {},
+  ): Promise<readonly TakenEntry[]> {
+    const { zk, path, extension, terms } = this.#queue
+    using place = waits ? new LinePlace(zk, path, terms.isRankTime) : null
+    let standstill: QuotaStandstill | undefined
+    let state = waits ? this.#firstState() : stateOnRoute(null, this.#hasExtension)
+    for (let misses = 0, refusals = 0, listing = ahead; ; listing = null) {
+      let step: Step = { finding: 'again' }
+      try {
+        if (state === 'short of quota') await backOffUntilConnected(zk, signal, Math.min(++refusals, REFUSALS_COUNTED_MAX))
+        if (state === 'claiming' && ++misses > MISSES_MAX) await extension.untilReady(misses - MISSES_MAX, signal)
+        if (state === 'waiting') misses = 0
+        if (zk.state !== 'connected') await untilConnected(zk, signal)
+        const freeing = slots.untilFree?.(signal)
+        if (freeing) await freeing
+        signal.throwIfAborted()
+        if (state !== 'short of quota') state = stateOnRoute(state, this.#hasExtension)
+        if (usesExtension(state)) step = await this.#leader.step(state, slots, place, signal)
+        else if (state !== 'short of quota') {
+          place?.leave()
+          step = await this.#listing.step(state, slots, listing, signal)
+        }
+      } catch (error) {
+        if (signal.aborted) this.#listing.giveUpDirectories()
+        // A consumer that cannot join the wait queue polls instead. One that cannot claim goes on only while others free quota.
+        const isInWaitQueue = state === 'idle' || state === 'taking turns'
+        if (isQuotaOrMemoryError(error) && waits && !isInWaitQueue) {
+          if (await unlessAborted(signal, (standstill ??= new QuotaStandstill(zk, path)).isReached())) throw error
+          checks.warn(`${path} has no space for a claim, so consumers wait: raise the limit, or delete nodes`, zk)
+        } else if (!isSessionExpiredError(error) || zk.state === 'expired') {
+          if (!isInWaitQueue || !(isQuotaOrMemoryError(error) || isZooKeeperError(error, 'NO_AUTH'))) throw error
+        }
+        step = { finding: isSessionExpiredError(error) ? 'again' : 'no space' }
+      } finally {
+        if (step.entries === undefined) slots.isolation?.withdraw()
+      }
+      const next = nextState(state, step.finding, this.#hasExtension)
+      if (step.entries !== undefined || step.finding === 'deferred' || (!waits && isWaitingState(next))) {
+        this.#last = step.entries === undefined ? null : { state: next, atMs: zk.runtime.clock.monotonicMs() }
+        return step.entries ?? []
+      }
+      state = waits || next !== 'taking turns' ? next : 'alone'
+    }
+  }
+
+  get #hasExtension(): boolean | null {
+    return this.#queue.terms.fitRequest && this.#queue.extension.isUsable
+  }
+
+  #firstState(): TakerState {
+    const isFresh = this.#last !== null && this.#queue.zk.runtime.clock.monotonicMs() - this.#last.atMs < FRESH_MS
+    return stateOnRoute(isFresh ? (this.#last?.state ?? null) : null, this.#hasExtension)
+  }
+}

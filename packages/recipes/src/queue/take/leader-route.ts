@@ -1,0 +1,104 @@
+// The steps of a call whose servers have the extension for queues: the member says which jobs are free, and the leader claims them.
+
+import { isZooKeeperError, TransactionError } from '@tskeeper/client'
+import { checks, layouts, queues } from '../../client-internals.ts'
+import { ensureDirectory } from '../../nodes/directory.ts'
+import { recheckIntervalMs } from '../../session/background-loop.ts'
+import type { EntryClaimer } from './entry-claimer.ts'
+import type { LinePlace } from './member-line.ts'
+import type { Chooser, NamedClaims, TakenQueue } from './named-claims.ts'
+import type { ConsumerSlots, ExtensionState, Finding, Step } from './taker-states.ts'
+
+type Outlook = checks.queues.Outlook
+
+const NO_CHOICE: checks.queues.Choice = { jobs: [], deferred: [], nextMs: Number.POSITIVE_INFINITY }
+
+export class LeaderRoute {
+  readonly #queue: TakenQueue
+  readonly #claimer: EntryClaimer
+  readonly #named: NamedClaims
+  /** The member's last answer. */
+  #outlook: Outlook | null = null
+
+  constructor(queue: TakenQueue, claimer: EntryClaimer, named: NamedClaims) {
+    this.#queue = queue
+    this.#claimer = claimer
+    this.#named = named
+  }
+
+  /** `place` is null for a call that does not wait. */
+  step(state: ExtensionState, slots: ConsumerSlots, place: LinePlace | null, signal: AbortSignal): Promise<Step> {
+    if (state === 'claiming') return this.#claim(slots, place, signal)
+    if (state === 'asking') return this.#ask(slots, place, signal)
+    if (state === 'waiting') return this.#wait(place, signal)
+    const { extension } = this.#queue
+    const choose: Chooser = async (wanted) => {
+      const terms = { ...wanted, count: Math.min(wanted.count, queues.BATCH_MAX) }
+      return { ...NO_CHOICE, ...(await extension.read<Outlook>({ kind: 'look', terms, mark: null, waits: false }, signal)) }
+    }
+    return this.#named.claim(choose, slots, null, signal)
+  }
+
+  async #ask(slots: ConsumerSlots, place: LinePlace | null, signal: AbortSignal): Promise<Step> {
+    const terms = this.#queue.terms.of(countOf(slots), slots.isolation)
+    place?.listen()
+    const outlook = await this.#queue.extension.read<Outlook>({ kind: 'look', terms, mark: null, waits: place !== null }, signal)
+    return { finding: this.#note(outlook, slots, place) }
+  }
+
+  async #wait(place: LinePlace | null, signal: AbortSignal): Promise<Step> {
+    const { zk, terms } = this.#queue
+    // Look again from time to time, because a change of an ACL wakes nobody.
+    const delayMs = Math.min(recheckIntervalMs(zk), Math.max(1, terms.nextMs - zk.runtime.clock.nowMs()))
+    return { finding: (await place?.wait(delayMs, signal)) ? 'free' : 'again' }
+  }
+
+  async #claim(slots: ConsumerSlots, place: LinePlace | null, signal: AbortSignal): Promise<Step> {
+    const { zk, path, acl, extension } = this.#queue
+    const { isolation } = slots
+    const known = this.#outlook
+    // A worker that could not create it may still find it made by another. If not, the claim by name reports the cause.
+    if (known?.hasClaimsDirectory === false)
+      await ensureDirectory(zk, `${path}/${layouts.CLAIMS_DIRECTORY}`, acl, signal).catch(() => signal.throwIfAborted())
+    const count = countOf(slots)
+    const risks = isolation === null ? [] : (known?.jobs ?? []).slice(0, count).map(({ risk }) => risk)
+    const accepted = risks.filter((risk) => risk !== 0 && isolation?.reserve(risk))
+    const terms = this.#queue.terms.of(count, isolation, accepted)
+    let outlook: Outlook | null = null
+    const look = async (mark: string): Promise<readonly checks.HeldJob[]> => {
+      place?.listen()
+      const reading = await extension.readOnce<Outlook>({ kind: 'look', terms, mark, waits: place !== null })
+      if (reading === null || reading === 'building') return []
+      outlook = reading.answer
+      return reading.held
+    }
+    try {
+      const { entries, wonCount } = await this.#claimer.claimFromLeader(terms, look, signal)
+      const finding = this.#note(outlook, slots, place)
+      const held = await this.#claimer.stillHeld(entries, signal)
+      if (held.length > 0) return { finding: finding === 'free' ? finding : 'last', entries: held }
+      // With a claim, the look has not joined the line.
+      return { finding: wonCount > 0 ? 'again' : finding }
+    } catch (error) {
+      if (!(error instanceof TransactionError) && !isZooKeeperError(error, 'MARSHALLING_ERROR')) throw error
+      this.#note(outlook, slots, place)
+      if (error.code === 'BAD_VERSION') extension.noteRefusal()
+      return { finding: error.code === 'BAD_ARGUMENTS' || error.code === 'BAD_VERSION' ? 'again' : 'refused' }
+    }
+  }
+
+  #note(outlook: Outlook | null, { isolation }: ConsumerSlots, place: LinePlace | null): Finding {
+    this.#outlook = outlook
+    if (outlook === null) return 'again'
+    const { jobs, deferred, size, hasInvalidLimits } = outlook
+    this.#queue.terms.backlogSize = size
+    isolation?.noteDeferred(deferred)
+    if (hasInvalidLimits) this.#queue.limits.warnOfInvalidLimits()
+    if (place !== null) place.seesMore = jobs.length > 0
+    return jobs.length > 0 ? 'free' : deferred.length > 0 ? 'deferred' : 'none'
+  }
+}
+
+function countOf({ free }: ConsumerSlots): number {
+  return Math.min(free, queues.BATCH_MAX)
+}

@@ -1,0 +1,143 @@
+// The steps of a call whose servers lack the extension for queues. The worker keeps the index itself, and claims by name.
+//
+// A worker without rivals lists the queue and claims its first jobs. Idle workers, and those that have lost a race, take turns in a wait
+// queue. Only the first one claims, and the transaction with its claims also deletes its node.
+
+import { layouts } from '../../client-internals.ts'
+import { ensureDirectory, makeContainerCollectable } from '../../nodes/directory.ts'
+import { recheckIntervalMs } from '../../session/background-loop.ts'
+import { unlessAborted } from '../../session/cancellation.ts'
+import { watchChildren } from '../../session/shared-watch.ts'
+import { type QueueListing, readListing, watchBacklog } from '../backlog-cache.ts'
+import { ClientWaitQueue, settlesWithin, type Waiter } from '../client-wait-queue.ts'
+import { isQuotaNearlyFull } from '../quota-reserve.ts'
+import { interruptionsOf } from './attempts.ts'
+import type { EntryClaimer } from './entry-claimer.ts'
+import type { Chooser, NamedClaims, NamedStep, TakenQueue } from './named-claims.ts'
+import type { ConsumerSlots, Step } from './taker-states.ts'
+import { chooseFromListing, EntryProbe } from './work-probe.ts'
+
+/** The longest sleep while waiting for a delayed entry. The wall clock may be adjusted, so it is read again after this time. */
+const RECHECK_MS = 60_000
+
+export class ListingRoute {
+  readonly #queue: TakenQueue
+  readonly #claimer: EntryClaimer
+  readonly #named: NamedClaims
+  readonly #entries: string
+  readonly #claims: string
+  readonly #waitQueue: ClientWaitQueue
+  /** The container nodes that this queue may have created since it last claimed an entry. */
+  readonly #unused = new Set<string>()
+  /** The interruptions of the free entries that are known to have any. A name does not show them. */
+  readonly #interruptions = new Map<string, number>()
+
+  constructor(queue: TakenQueue, claimer: EntryClaimer, named: NamedClaims) {
+    this.#queue = queue
+    this.#claimer = claimer
+    this.#named = named
+    this.#entries = `${queue.path}/${layouts.ENTRIES_DIRECTORY}`
+    this.#claims = `${queue.path}/${layouts.CLAIMS_DIRECTORY}`
+    this.#waitQueue = new ClientWaitQueue(queue.zk, `${queue.path}/${layouts.WAITING_DIRECTORY}`)
+  }
+
+  async step(
+    state: 'alone' | 'idle' | 'taking turns' | 'paused',
+    slots: ConsumerSlots,
+    listing: Promise<QueueListing> | null,
+    signal: AbortSignal,
+  ): Promise<Step> {
+    if (state === 'paused') return await this.#queue.pause.untilOver(signal).then(() => ({ finding: 'again' }))
+    const step = await (state === 'alone'
+      ? this.#named.claim(this.#chooser(listing, signal), slots, null, signal)
+      : this.#takeTurn(slots, state === 'taking turns', signal))
+    if (step.entries !== undefined) this.#unused.clear()
+    return step
+  }
+
+  list(signal: AbortSignal): Promise<QueueListing> {
+    const listing = readListing(this.#queue.zk, this.#queue.path, signal)
+    // A consumer that stops never awaits it.
+    listing.catch(() => undefined)
+    return listing
+  }
+
+  /** Lets the servers delete the containers created only for waiting. Servers normally keep a container that has never had a child. */
+  giveUpDirectories(): void {
+    for (const path of this.#unused) void makeContainerCollectable(this.#queue.zk, path, this.#queue.acl)
+    this.#unused.clear()
+  }
+
+  #makeDirectory(path: string, signal: AbortSignal): Promise<void> {
+    this.#unused.add(path)
+    return ensureDirectory(this.#queue.zk, path, this.#queue.acl, signal)
+  }
+
+  /** Joins the wait queue, and stays until it has had its turn or lost its place. */
+  async #takeTurn(slots: ConsumerSlots, isWorkPending: boolean, signal: AbortSignal): Promise<Step> {
+    // Near a quota, the node would use what other consumers need for their claims.
+    if (isQuotaNearlyFull(await unlessAborted(signal, this.#claimer.remainingQuota()))) return { finding: 'no space' }
+    using waiter = await this.#waitQueue.join(this.#queue.acl, signal)
+    const probe = new EntryProbe(this.#queue, waiter, signal)
+    for (let isBusy = isWorkPending, hasRivals = waiter.followsOthers; ; isBusy = true) {
+      const place = await waiter.place(signal)
+      if (place === null) return { finding: 'again' }
+      hasRivals ||= place.ahead.length + place.behind.length > 0
+      if (place.ahead.length === 0) {
+        const step = await this.#claimAsFirst(slots, waiter, signal)
+        // While several workers share a backlog, a claim outside the wait queue would only collide with theirs.
+        return step.finding === 'free' && hasRivals ? { ...step, finding: 'rivals' } : step
+      }
+      await waiter.waitBehind(place.ahead, probe, isBusy, signal)
+    }
+  }
+
+  /** Watches the queue as the first waiter, until it has tried to claim. */
+  async #claimAsFirst(slots: ConsumerSlots, waiter: Waiter, signal: AbortSignal): Promise<NamedStep> {
+    const { zk } = this.#queue
+    while (!waiter.isGone) {
+      const [claims, entries] = await Promise.all([
+        watchChildren(zk, this.#claims, signal),
+        watchBacklog(zk, this.#entries, signal),
+      ])
+      if (claims === null) await this.#makeDirectory(this.#claims, signal)
+      if (entries === null) await this.#makeDirectory(this.#entries, signal)
+      if (claims === null || entries === null) continue
+      const step = await this.#named.claim(this.#chooser([entries.value, claims.value], signal), slots, waiter, signal)
+      if (step.finding !== 'none') return step
+      const waitMs = Math.min(step.delayMs ?? 0, entries.mayMissChanges ? recheckIntervalMs(zk) : Number.POSITIVE_INFINITY)
+      const delayMs = Number.isFinite(waitMs) ? Math.min(RECHECK_MS, Math.max(1, waitMs)) : waitMs
+      // While a limit is reached, new entries change nothing.
+      await settlesWithin(zk, delayMs, step.changed ? [step.changed] : [claims.changed, entries.changed], signal)
+    }
+    return { finding: 'again' }
+  }
+
+  /** The first choice uses the listing `first`, if there is one. */
+  #chooser(first: QueueListing | Promise<QueueListing> | null, signal: AbortSignal): Chooser {
+    const { zk, path } = this.#queue
+    const known = this.#interruptions
+    let given = first
+    return async (terms) => {
+      const reading = given ?? this.list(signal)
+      given = null
+      const listing = await reading
+      const [index, claims] = listing
+      for (const read = new Set<string>(); ;) {
+        const choice = chooseFromListing(this.#queue, listing, terms, ({ name }) => known.get(name) ?? 0)
+        for (const name of known.keys()) if (index.get(name) === undefined || index.isClaimed(name)) known.delete(name)
+        if (choice.jobs.length > 0 && claims === null && read.size === 0)
+          await this.#makeDirectory(this.#claims, signal).catch(() => signal.throwIfAborted())
+        const unread = terms.attemptsMax === 0 ? [] : choice.jobs.map(({ name }) => name).filter((name) => !read.has(name))
+        if (unread.length === 0) return choice
+        const counts = await Promise.all(unread.map((name) => interruptionsOf(zk, path, name, signal)))
+        if (unread.every((name, at) => counts[at] === (known.get(name) ?? 0))) return choice
+        for (const [at, name] of unread.entries()) {
+          read.add(name)
+          if (counts[at] === 0) known.delete(name)
+          else known.set(name, counts[at] ?? 0)
+        }
+      }
+    }
+  }
+}

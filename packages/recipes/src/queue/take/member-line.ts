@@ -1,0 +1,82 @@
+// A call's place among the idle workers of a queue. The member has one place for each connection, so a client's calls share it, and
+// form a line of their own. The member's event wakes the first, and each call that leaves wakes those behind it.
+
+import type { ZooKeeper } from '@tskeeper/client'
+import { checks, layouts, queues } from '../../client-internals.ts'
+import { rootClientOf } from '../../nodes/directory.ts'
+import { settlesWithin } from '../client-wait-queue.ts'
+
+interface Line {
+  /** In the order of their calls. */
+  readonly places: Set<LinePlace>
+  /** Null unless the client listens for the member's event. */
+  stopListening: ((isLeaving: boolean) => void) | null
+  /** Whether the member may have a place for this client. */
+  mayBeKnown: boolean
+}
+
+/** By path on the server. */
+const linesOfClient = new WeakMap<ZooKeeper, Map<string, Line>>()
+
+export class LinePlace implements Disposable {
+  /** Whether the last look has found more jobs than this call takes. */
+  seesMore = false
+  readonly #zk: ZooKeeper
+  readonly #path: string
+  #line: Line | null = null
+  /** Who has woken the call since its last look. */
+  #wokenBy: 'member' | 'neighbour' | null = null
+  #onWake: () => void = () => {}
+
+  constructor(zk: ZooKeeper, queue: string, isRankTime: boolean) {
+    this.#zk = zk
+    this.#path = queues.linePathOf(`${queue}/${layouts.ENTRIES_DIRECTORY}`, isRankTime)
+  }
+
+  /** Call it before a look that may join the member's line, because the event can directly follow the reply. */
+  listen(): void {
+    const lines = linesOfClient.getOrInsertComputed(rootClientOf(this.#zk), () => new Map())
+    const fresh = (): Line => ({ places: new Set(), stopListening: null, mayBeKnown: false })
+    const line = (this.#line ??= lines.getOrInsertComputed(this.#zk.chroot + this.#path, fresh))
+    line.places.add(this)
+    this.#wokenBy = null
+    line.stopListening ??= checks.hooksOf(this.#zk).listenInLine(this.#path, () => {
+      line.stopListening = null
+      line.mayBeKnown = false
+      LinePlace.#wake(line, 1, 'member')
+    })
+  }
+
+  /** Returns true if the member has woken this call, and false if it should only look again. */
+  async wait(delayMs: number, signal: AbortSignal): Promise<boolean> {
+    if (this.#wokenBy === null) {
+      if (this.#line !== null) this.#line.mayBeKnown = true
+      await settlesWithin(this.#zk, delayMs, [new Promise((resolve) => (this.#onWake = resolve))], signal)
+    }
+    return this.#wokenBy === 'member'
+  }
+
+  leave(): void {
+    const line = this.#line
+    if (line === null) return
+    this.#line = null
+    line.places.delete(this)
+    // While the member keeps the client's place, the others need not look.
+    if (line.places.size > 0 && (!line.mayBeKnown || this.#wokenBy !== null || this.seesMore))
+      LinePlace.#wake(line, this.seesMore ? 2 : 1, 'neighbour')
+    if (line.places.size > 0) return
+    line.stopListening?.(line.mayBeKnown)
+    linesOfClient.get(rootClientOf(this.#zk))?.delete(this.#zk.chroot + this.#path)
+  }
+
+  [Symbol.dispose](): void {
+    this.leave()
+  }
+
+  static #wake({ places }: Line, count: number, by: 'member' | 'neighbour'): void {
+    for (const place of places.values().filter((each) => each.#wokenBy === null).take(count)) {
+      place.#wokenBy = by
+      place.#onWake()
+    }
+  }
+}

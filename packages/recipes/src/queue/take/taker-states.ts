@@ -1,0 +1,82 @@
+// The states of a call that takes entries, and what leads from one to the next.
+//
+//   state            what it does                                              what it watches
+//   asking           asks the member which jobs are free
+//   claiming         lets the leader claim, and asks again in that round trip
+//   waiting          nothing                                                   its place in the member's line
+//   naming           claims the member's choice by name, as the fallback does
+//
+//   alone            lists the queue, and claims its first jobs                the pause and the limits
+//   idle             joins the wait queue, and claims when it is first         the waiter ahead, or as the first the queue
+//   taking turns     the same while jobs are free, so it is less patient
+//   paused           nothing                                                   the pause
+//
+//   short of quota   backs off
+//
+// The first four use the servers' extension for queues, and the next four are the fallback.
+
+import type { CrashIsolation } from './crash-isolation.ts'
+import type { TakenEntry } from './taken-entry.ts'
+
+export type TakerState = ExtensionState | 'alone' | 'idle' | 'taking turns' | 'paused' | 'short of quota'
+export type ExtensionState = 'asking' | 'claiming' | 'waiting' | 'naming'
+
+/**
+ * What a step has found.
+ *
+ *   free        jobs are free, besides any that it has claimed
+ *   last        it has claimed jobs, and knows of no others
+ *   none        no job may be claimed now
+ *   deferred    crash isolation holds all due jobs back
+ *   rivals      other workers claim by name, too
+ *   refused     the servers have refused the leader's claims
+ *   no space    a quota, a full memory or an ACL keeps it from claiming or from waiting
+ *   again       nothing, as after a lost connection
+ */
+export type Finding = 'free' | 'last' | 'none' | 'deferred' | 'rivals' | 'refused' | 'paused' | 'no space' | 'again'
+
+export interface Step {
+  readonly finding: Finding
+  readonly entries?: readonly TakenEntry[]
+}
+
+/** A consumer's current capacity for new jobs. */
+export interface ConsumerSlots {
+  readonly free: number
+  readonly isolation: CrashIsolation | null
+  /** Resolves when the consumer may claim an entry. Null if it may now. */
+  untilFree?(signal: AbortSignal): Promise<void> | null
+}
+
+const NEXT: Readonly<Record<TakerState, Partial<Record<Finding, TakerState>>>> = {
+  asking: { free: 'claiming', none: 'waiting' },
+  claiming: { free: 'claiming', none: 'waiting', refused: 'naming' },
+  waiting: { free: 'claiming' },
+  naming: {},
+  alone: { none: 'idle', rivals: 'taking turns', paused: 'paused' },
+  idle: { rivals: 'taking turns', paused: 'paused' },
+  'taking turns': { rivals: 'taking turns', paused: 'paused' },
+  paused: {},
+  'short of quota': {},
+}
+
+/** `hasExtension` is whether the servers can claim for this call now, or null if the connection's member has not said so yet. */
+export function nextState(state: TakerState, finding: Finding, hasExtension: boolean | null): TakerState {
+  return finding === 'no space' ? 'short of quota' : stateOnRoute(NEXT[state][finding] ?? null, hasExtension)
+}
+
+/** The state itself if the servers still suit it, or else the first state for these servers. */
+export function stateOnRoute(state: TakerState | null, hasExtension: boolean | null): TakerState {
+  if (state === null || hasExtension === null || usesExtension(state) !== hasExtension)
+    return hasExtension === false ? 'alone' : 'asking'
+  return state
+}
+
+export function usesExtension(state: TakerState): state is ExtensionState {
+  return state === 'asking' || state === 'claiming' || state === 'waiting' || state === 'naming'
+}
+
+/** Whether a call stays in this state until the queue changes. `poll` ends there. */
+export function isWaitingState(state: TakerState): boolean {
+  return state === 'waiting' || state === 'idle' || state === 'paused'
+}

@@ -1,0 +1,128 @@
+// One queue that this member's clients use, or for which it prepares writes. Its index follows the applied tree exactly.
+
+import { type ByteArea, byteAreaOf, type DataTree, NodeField, type Steps, TreeWalk } from '@tskeeper/core'
+import {
+  ADMISSIONS_NODE,
+  CLAIMS_DIRECTORY,
+  claimCountOf,
+  ENTRIES_DIRECTORY,
+  LIMITS_NODE,
+  PAUSE_NODE,
+  parseLimits,
+} from '@tskeeper/protocol/layouts'
+import { JobIndex, type KnownQueue, type QueueSettings } from '@tskeeper/protocol/queues'
+import { ByteWriter, utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
+
+/** The most entries that a request visits in one list of the index. */
+export const SCAN_MAX = 4096
+/** Indexing a name takes about as long as visiting this many nodes. */
+const NAME_COST = 32
+/** Limits are short. A longer node is invalid, and not worth parsing for each claim. */
+const SETTING_BYTES_MAX = 4096
+
+/** The applied tree, or the leader's pending view. */
+export interface NodeFinder {
+  findNode(path: DataView, start: number, length: number): number
+}
+
+export type Directory = 'queue' | 'entries' | 'claims'
+
+const scratch = new ByteWriter(256)
+
+export class ServedQueue implements NodeFinder {
+  readonly index: JobIndex = new JobIndex()
+  readonly tree: DataTree
+  readonly paths: Readonly<Record<Directory, string>>
+  /** Each path with a final slash. */
+  readonly prefixes: Readonly<Record<Directory, ByteArea>>
+  /** False until the index is whole. A missing name would strand a job, or double a key. */
+  isReady = false
+
+  /** `entries` is the path of the directory of entries. */
+  constructor(tree: DataTree, entries: string) {
+    const queue = entries.slice(0, -ENTRIES_DIRECTORY.length - 1)
+    const claims = `${queue}/${CLAIMS_DIRECTORY}`
+    const prefixOf = (path: string): ByteArea => byteAreaOf(utf8Bytes(`${path}/`))
+    this.tree = tree
+    this.paths = { queue, entries, claims }
+    this.prefixes = { queue: prefixOf(queue), entries: prefixOf(entries), claims: prefixOf(claims) }
+  }
+
+  /** How many names one step of `build` takes. */
+  get namesPerStep(): number {
+    return Math.ceil(this.tree.sliceNodes / NAME_COST)
+  }
+
+  /** Walks both directories, and passes each child to `add`. Children that come or go meanwhile are the caller's to report. */
+  *build(add: (directory: Directory, node: number) => boolean): Steps {
+    let count = 0
+    for (const directory of ['claims', 'entries'] as const) {
+      const top = this.tree.findPath(this.paths[directory])
+      if (top === 0) continue
+      const walk = new TreeWalk(this.tree, top)
+      for (walk.advance(); walk.next !== 0 && add(directory, walk.next);) {
+        walk.skipSubtree()
+        if (++count % this.namesPerStep === 0) yield
+      }
+      walk.close()
+    }
+    this.isReady = true
+  }
+
+  findNode(path: DataView, start: number, length: number): number {
+    return this.tree.find(path, start, length)
+  }
+
+  /** A child of one of the directories, or 0. */
+  find(finder: NodeFinder, directory: Directory, name: string): number {
+    const { bytes } = this.prefixes[directory]
+    // The prefix overwrites the name's length, so that no string is joined.
+    scratch.reset()
+    scratch.ensure(bytes.length + 4)
+    scratch.position = bytes.length
+    scratch.writeString(name)
+    scratch.bytes.set(bytes, 4)
+    return finder.findNode(scratch.view, 4, scratch.position - 4)
+  }
+
+  /** The name of a child of the directory. */
+  nameOf(directory: Directory, node: number): string {
+    scratch.reset()
+    this.tree.nodes.writeName(node, this.prefixes[directory].bytes.length, scratch)
+    return utf8Read(scratch.bytes, 4, scratch.position)
+  }
+
+  /** The queue as `chooseJobs` needs it. */
+  known(finder: NodeFinder, newer?: KnownQueue['newer']): KnownQueue {
+    const { nodes } = this.tree
+    const interruptionsOf: KnownQueue['interruptionsOf'] = ({ name }) => {
+      const node = this.find(finder, 'entries', name)
+      return claimCountOf({ cversion: nodes.getInt(node, NodeField.CVERSION), aversion: nodes.getInt(node, NodeField.AVERSION) })
+    }
+    return { index: this.index, scanMax: SCAN_MAX, interruptionsOf, ...(newer && { newer }) }
+  }
+
+  /** Reads the pause and the limits, whoever may read them. The data of both nodes comes from the applied tree. */
+  settings(finder: NodeFinder, nowMs: number): QueueSettings {
+    const { nodes } = this.tree
+    const dataOf = (node: number): Uint8Array =>
+      (nodes.getInt(node, NodeField.DATA_LENGTH) <= SETTING_BYTES_MAX && this.tree.data(node)) || new Uint8Array(0)
+    const stored = this.find(this, 'queue', LIMITS_NODE)
+    const text = stored === 0 ? null : dataOf(stored)
+    const limits = text && parseLimits(utf8Read(text, 0, text.length))
+    const claims = limits === null ? 0 : this.find(finder, 'queue', CLAIMS_DIRECTORY)
+    const log = limits === null ? 0 : this.find(this, 'queue', ADMISSIONS_NODE)
+    return {
+      isPaused: this.find(finder, 'queue', PAUSE_NODE) !== 0,
+      limits,
+      claimCount: claims === 0 ? 0 : nodes.getInt(claims, NodeField.CHILD_COUNT),
+      log: log === 0 ? null : { data: dataOf(log), mtimeMs: nodes.getNumber(log, NodeField.MTIME) },
+      nowMs,
+    }
+  }
+}
+
+/** Whether a path can be a queue's directory of entries. */
+export function isEntriesPath(path: string): boolean {
+  return path.endsWith(`/${ENTRIES_DIRECTORY}`) && path.lastIndexOf('/') > 0
+}
