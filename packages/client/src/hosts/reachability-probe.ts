@@ -12,7 +12,7 @@
 import { formatHost, type HostPort } from '../connect-string.ts'
 import { afterDeadline } from '../runtime/deadline.ts'
 import type { ClientRuntime, TimerHandle } from '../runtime/runtime.ts'
-import { DIRECT_CONNECT, type Transport, type TransportTarget } from '../transport/transport.ts'
+import type { TransportTarget } from '../transport/transport.ts'
 import { AddressResolver } from './address-resolver.ts'
 import type { HostList } from './host-list.ts'
 import { shuffled } from './shuffled.ts'
@@ -28,10 +28,6 @@ const FIRST_WITNESS_COUNT = 2
 const WITNESS_OPEN_MS_MAX = 500
 /** Long enough for TCP to repeat a lost SYN, which it does after a second. */
 const VERDICT_MS = 1_250
-
-export function canProbeThrough(transport: Transport): boolean {
-  return Reflect.get(transport, DIRECT_CONNECT) === transport.connect
-}
 
 export type ServerList = Pick<HostList, 'others' | 'prefer'>
 

@@ -1,6 +1,7 @@
 import type { ByteReader, ByteWriter } from '@tskeeper/protocol'
 import type { Stat } from '../stat.ts'
-import type { RequestWatchKind, WatchFn } from '../watch/watch-event.ts'
+import type { WatchFn } from '../watch/watch-event.ts'
+import type { RequestWatchKind } from '../watch/watch-table.ts'
 
 /** The part of a request that an operation needs. */
 export interface RequestContent<Body> {

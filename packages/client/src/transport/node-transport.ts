@@ -2,14 +2,9 @@ import { connect, type Socket } from 'node:net'
 import type { ConnectionOptions, checkServerIdentity, TLSSocket } from 'node:tls'
 import { isCertificateFor, isIpAddress, serverNameOption } from '@tskeeper/protocol/basics'
 import { asError, inspected, messageOf } from '../callback-errors.ts'
+import { DIRECT_CONNECT } from './direct-connect.ts'
 import type { TlsOptions } from './tls-options.ts'
-import {
-  DIRECT_CONNECT,
-  type Transport,
-  type TransportConnection,
-  type TransportHandler,
-  type TransportTarget,
-} from './transport.ts'
+import type { Transport, TransportConnection, TransportHandler, TransportTarget } from './transport.ts'
 
 const INPUT_BYTES = 64 * 1024
 

@@ -49,6 +49,3 @@ export interface WatchHandle extends AsyncDisposable {
   /** Removes the callback, and also the watch on the server if this was its last callback. */
   remove(): Promise<void>
 }
-
-/** The kind of watch that an operation can set. */
-export type RequestWatchKind = 'data' | 'exists' | 'children' | PersistentWatchMode

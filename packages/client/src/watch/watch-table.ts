@@ -1,9 +1,12 @@
 import { EventType } from '@tskeeper/protocol'
 import { isWaker } from './waker.ts'
-import type { PersistentWatchMode, RequestWatchKind, WatchFn, WatchKind } from './watch-event.ts'
+import type { PersistentWatchMode, WatchFn, WatchKind } from './watch-event.ts'
 
 /** The callbacks on one path. There is nearly always just one, which is stored without a set to save memory. */
 type Watchers = WatchFn | Set<WatchFn>
+
+/** The kind of watch that an operation can set. */
+export type RequestWatchKind = 'data' | 'exists' | 'children' | PersistentWatchMode
 
 type Kind = RequestWatchKind
 

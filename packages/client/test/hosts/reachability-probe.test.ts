@@ -1,8 +1,7 @@
 import { Op, OUTCOMES_END_ALLOWING_PROBES } from '@tskeeper/protocol'
 import { expect, test } from 'vitest'
-import { canProbeThrough } from '../../src/hosts/reachability-probe.ts'
+import { canProbeThrough, DIRECT_CONNECT } from '../../src/transport/direct-connect.ts'
 import { nodeTransport } from '../../src/transport/node-transport.ts'
-import { DIRECT_CONNECT } from '../../src/transport/transport.ts'
 import { outcomeOf, VirtualWorld } from '../virtual-world.ts'
 
 /** A client whose write is in flight when its server's host goes silent. */
