@@ -139,7 +139,7 @@ function isAction(words: readonly unknown[], setup: SandboxSetup): boolean {
   const servers = ['1', '2', '3', '4', '5', '6'].slice(0, setup.voters + setup.observers)
   const clients = clientsOf(setup)
   const all = [...servers, ...clients]
-  if (words.length === 1) return verb === 'step'
+  if (words.length === 1) return verb === 'step' || verb === 'heal'
   if (words.length === 2 && verb === 'lead') return servers.includes(first)
   if (words.length === 2) return ['kill', 'start', 'pause', 'resume', 'isolate', 'rejoin'].includes(verb) && all.includes(first)
   if (words.length !== 3) return false

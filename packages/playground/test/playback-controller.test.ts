@@ -2,7 +2,7 @@ import { scenarioOfSeed, simulate } from '@tskeeper/simulator'
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { PERMALINK_LENGTH_MAX, parsePermalink } from '../src/permalink.ts'
-import type { SandboxAction } from '../src/run/sandbox.ts'
+import type { Sandbox, SandboxAction } from '../src/run/sandbox.ts'
 import type { SimulatorRun } from '../src/run/simulator-run.ts'
 import { failingScenario, open } from './play.ts'
 
@@ -124,7 +124,7 @@ test.each([1, 2, 3, 4, 5, 6])(
         return false
       })
       for (const { id: one, machine: from } of run.members) {
-        expect(run.isolated.has(from)).toBe(isolated.has(String(one)))
+        expect(run.links.canRejoin(from)).toBe(isolated.has(String(one)))
         for (const { id: other, machine: to } of run.members.slice(one))
           expect(run.traffic.isCut({ from, to })).toBe(isolated.has(String(one)) || isolated.has(String(other)))
       }
@@ -132,11 +132,84 @@ test.each([1, 2, 3, 4, 5, 6])(
   },
 )
 
-test('cutting the last link of a server isolates it, and repairing one ends that', async () => {
+const cutLinks = ({ links }: Sandbox): string[] =>
+  links.all.filter((link) => links.isCut(link)).map(({ from, to }) => `${from.name.at(-1)}-${to.name.at(-1)}`)
+
+test('a server whose last link is cut can be reconnected, until one link is repaired', async () => {
   const { player, run } = await freePlay('', ['cut', '1', '2'], ['cut', '2', '3'], ['mend', 'A', '2'])
-  expect([...run.isolated].map(({ name }) => name)).toEqual(['server 2'])
+  const offers = (): boolean[] => run.members.map(({ machine }) => run.links.canRejoin(machine))
+  expect(offers()).toEqual([false, true, false])
   await player.act(['mend', '1', '2'])
-  expect(run.isolated.size).toBe(0)
+  expect(offers()).toEqual([false, false, false])
+})
+
+test('reconnecting a server restores its links to servers that had merely lost their last one', async () => {
+  const { run } = await freePlay('', ['isolate', '1'], ['cut', '2', '3'], ['rejoin', '1'])
+  expect(cutLinks(run)).toEqual(['2-3'])
+})
+
+test.each([1, 2, 3])('after the cuts and repairs of seed %i, each button has done what it says', async (seed) => {
+  const [server, machine] = [fc.constantFrom('1', '2', '3'), fc.constantFrom('1', '2', '3', 'A')]
+  const action = fc.oneof(
+    { weight: 6, arbitrary: fc.tuple(fc.constantFrom('isolate', 'rejoin'), machine) },
+    {
+      weight: 8,
+      arbitrary: fc.tuple(fc.constantFrom('cut', 'cut', 'mend'), machine, server).filter(([, one, other]) => one !== other),
+    },
+    { weight: 1, arbitrary: fc.tuple(fc.constant('heal')) },
+  )
+  const { player, run, address } = await freePlay(`&seed=${seed}`)
+  const [cut, isolated] = [new Set<string>(), new Set<string>()]
+  const nameOf = (one: string, other: string): string => (one === 'A' || one < other ? `${one}-${other}` : `${other}-${one}`)
+  for (const words of await fc.sample(action, { seed, numRuns: 120 })) {
+    await player.act(words)
+    const [verb, who = '', other] = words
+    const peers = other === undefined ? ['1', '2', '3'].filter((id) => id !== who) : [other]
+    if (verb === 'heal') for (const set of [cut, isolated]) set.clear()
+    else if (verb === 'isolate') isolated.add(who)
+    else if (verb !== 'cut') isolated.delete(who)
+    if (verb === 'mend' && who !== 'A') isolated.delete(other ?? '')
+    for (const peer of peers) {
+      if (verb === 'cut' || verb === 'isolate') cut.add(nameOf(who, peer))
+      else if (who === 'A' || !isolated.has(peer)) cut.delete(nameOf(who, peer))
+    }
+    expect(cutLinks(run).sort(), words.join(' ')).toEqual([...cut].sort())
+  }
+  expect((await open(address.text)).player.run?.hash).toBe(run.hash)
+})
+
+test('repairing all links heals a split of two servers against three', async () => {
+  const split = ['1', '2'].flatMap((one) => ['3', '4', '5'].map((other): SandboxAction => ['cut', one, other]))
+  const { player, run } = await freePlay('&voters=5', ...split, ['type', 'B', 'create /a x'], ['heal'])
+  await player.seek(run.nowMs + 20_000)
+  expect(run.members.map((member) => member.dataOf('/a'))).toEqual(['x', 'x', 'x', 'x', 'x'])
+})
+
+test.each(['lock /jobs/', 'lock //a', 'lock /a/..', 'lock /e/child', 'create /a/', 'get /a/', 'ls /a/.', 'sync /a/', 'unlock'])(
+  'after "%s" has failed, the client can take a lock',
+  async (line) => {
+    const { run } = await freePlay('', ...['create -e /e', line, 'lock /jobs'].map((one): SandboxAction => ['type', 'A', one]))
+    const [, failed, next] = run.client('A').calls
+    expect([failed?.error, next?.result]).toEqual([expect.any(String), expect.stringMatching(/^holds the lock/)])
+  },
+)
+
+test('a busy client says how to free it, and unlock ends the wait for a lock', async () => {
+  const lines = ['lock /a', 'lock /b', 'unlock', 'worker', 'lock /b'].map((line): SandboxAction => ['type', 'B', line])
+  const { run } = await freePlay('', ['type', 'A', 'lock /a'], ...lines)
+  expect(run.client('B').calls.map(({ result, error }) => result ?? error)).toEqual([
+    'ABORTED',
+    'this client is busy (wants lock); type unlock, or use another one',
+    'no longer waits',
+    'started',
+    expect.stringMatching(/^this client is busy .*; kill and start it/),
+  ])
+  expect(
+    run
+      .member(1)
+      .tree(40)
+      ?.filter(({ path }) => path.startsWith('/a/')),
+  ).toHaveLength(1)
 })
 
 test('an action that would make the link too long is refused', async () => {

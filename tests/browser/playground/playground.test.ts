@@ -233,6 +233,32 @@ test('reconnecting one server leaves another cut off', async () => {
   expect(await page.locator('.picture .cut').count()).toBe(2)
 })
 
+test('one button repairs all links', async () => {
+  await playground.open('#view=free&voters=5&at=2100&do=[[2000,"cut","1","3"],[2000,"isolate","2"],[2000,"cut","A","4"]]')
+  expect(await page.locator('.picture .cut').count()).toBe(6)
+  await press('Repair all links')
+  expect(await page.locator('.picture .cut').count()).toBe(0)
+  expect(await page.getByRole('button', { name: 'Repair all links' }).getAttribute('aria-disabled')).toBe('true')
+})
+
+test.each(['free', 'write'])('in the view %s, "Start again" asks before it discards the actions of a visitor', async (view) => {
+  await playground.open(`#view=${view}&at=2500&do=[[2000,"type","A","create /a"],[2400,"step"]]`)
+  const seed = page.getByLabel('Seed')
+  const state = async (): Promise<unknown[]> => [
+    await card(1).locator('.tree').textContent(),
+    await seed.evaluateAll((fields: HTMLInputElement[]) => fields.map(({ value }) => value)),
+  ]
+  for (const [answer, tree, shownSeed] of [
+    ['dismiss', '/a', '1'],
+    ['accept', 'empty', '7'],
+  ] as const) {
+    if (view === 'free') await seed.fill('7')
+    const answered = page.waitForEvent('dialog').then((question) => question[answer]())
+    await Promise.all([press('Start again'), answered])
+    await expect.poll(state).toEqual([tree, view === 'free' ? [shownSeed] : []])
+  }
+})
+
 test.each([
   { name: 'voters', before: '3', after: '4' },
   { name: 'observers', before: '0', after: '1' },

@@ -61,15 +61,22 @@ function LessonGuide({ player, lesson, run }: Props & { readonly lesson: Lesson;
   )
 }
 
-function restart(player: PlaybackController, changes: Partial<Permalink>): Promise<void> {
-  return player.open(formatPermalink({ ...player.link, actions: [], atMs: 0, messageId: null, ...changes }))
+/** Starts another run. It replaces the page's address, so the browser's Back cannot return to the visitor's own actions: ask first. */
+async function restart(player: PlaybackController, changes: Partial<Permalink>): Promise<void> {
+  const hasOwnActions = player.link.actions.some(([, verb]) => verb !== 'step')
+  if (!hasOwnActions || confirm('Start again? This run and its data will be lost.'))
+    await player.open(formatPermalink({ ...player.link, actions: [], atMs: 0, messageId: null, ...changes }))
+  // Rendering puts a list's old choice back.
+  else player.onChange()
 }
 
 function SeedForm({ player }: Props): JSX.Element {
   const onSubmit = (event: SubmitEvent): void => {
     event.preventDefault()
     event.submitter?.focus()
-    void restart(player, { seed: Number(new FormData(event.currentTarget as HTMLFormElement).get('seed')) })
+    const form = event.currentTarget as HTMLFormElement
+    // If the visitor keeps the run, the field shows its seed again.
+    void restart(player, { seed: Number(new FormData(form).get('seed')) }).then(() => form.reset())
   }
   const { seed } = player.link
   return (
@@ -81,13 +88,8 @@ function SeedForm({ player }: Props): JSX.Element {
 }
 
 function FreeGuide({ player }: Props): JSX.Element {
-  const resize = (changes: Partial<Permalink>): void => {
-    if (player.link.actions.length === 0 || confirm('Start another ensemble? This run and its data will be lost.')) void restart(player, changes)
-    // Rendering puts the old choice back.
-    else player.onChange()
-  }
   const choice = (name: 'voters' | 'observers', options: [number, string][]): JSX.Element => (
-    <Select label={name} value={player.link[name]} options={options} onChange={(count) => resize({ [name]: Number(count) })} />
+    <Select label={name} value={player.link[name]} options={options} onChange={(count) => restart(player, { [name]: Number(count) })} />
   )
   return (
     <>

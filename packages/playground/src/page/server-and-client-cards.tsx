@@ -5,6 +5,7 @@ import type { Machine } from '@tskeeper/simulator'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { parseCommand } from '../run/commands.ts'
+import type { Link } from '../run/links.ts'
 import type { ServerInspector } from '../run/server-inspector.ts'
 import type { SandboxAction, Sandbox } from '../run/sandbox.ts'
 import { abbreviateUuidsInPath, zxidText } from '../run/format.ts'
@@ -70,7 +71,7 @@ function Controls({ player, run, machine, canLead }: Props & { readonly machine:
     <div class="row controls">
       {machine.isUp ? button('Kill', 'kill') : button('Start', 'start')}
       {machine.isHeldUp ? button('Resume', 'resume') : button('Pause', 'pause', machine.isUp)}
-      {run.isolated.has(machine) ? button('Reconnect', 'rejoin') : button('Cut off', 'isolate')}
+      {run.links.canRejoin(machine) ? button('Reconnect', 'rejoin') : button('Cut off', 'isolate')}
       {canLead !== undefined && button('Make leader', 'lead', canLead)}
     </div>
   )
@@ -119,18 +120,17 @@ export function ClientCards({ player, run }: Props): JSX.Element {
 }
 
 function LinkCutter({ player, run }: Props): JSX.Element {
-  const servers = run.members.map(({ machine }) => machine)
-  const links = [...servers, ...run.clientMachines].flatMap((from, index) =>
-    servers.slice(index < servers.length ? index + 1 : 0).map((to) => ({ from, to })),
-  )
+  const links = run.links.all
   const [chosen, choose] = useState(0)
-  const link = (links[chosen] ?? links[0]) as Record<'from' | 'to', Machine>
-  const isCut = run.traffic.isCut(link)
+  const link = (links[chosen] ?? links[0]) as Link
+  const isCut = run.links.isCut(link)
+  const isAnyCut = links.some((one) => run.links.isCut(one))
   const options = links.map(({ from, to }, index) => [index, `${from.name} – ${to.name}`] as const)
   return (
     <div class="row">
       <Select label="Link" value={chosen} options={options} onChange={(index) => choose(Number(index))} />
       <Button run={() => player.act([isCut ? 'mend' : 'cut', idOf(link.from), idOf(link.to)])}>{isCut ? 'Repair' : 'Cut'} this link</Button>
+      <Button aria-disabled={!isAnyCut} run={() => isAnyCut && player.act(['heal'])}>Repair all links</Button>
     </div>
   )
 }

@@ -38,6 +38,8 @@ export class SandboxClient {
   lease: Lease | null = null
   /** The client's role in a recipe, such as `master`. */
   part = ''
+  /** Ends the latest wait for a lock. */
+  private waiting = new AbortController()
   private readonly deps: SandboxClientDeps
 
   constructor(deps: SandboxClientDeps) {
@@ -105,17 +107,30 @@ export class SandboxClient {
     if (verb === 'delete') return zk.delete(path).then(() => 'deleted')
     if (verb === 'ls') return `[${(await zk.children(path, options)).sort().join(', ')}]`
     if (verb === 'sync') return zk.sync(path).then(() => 'up to date')
-    if (verb !== 'unlock' && this.part !== '') throw new Error(`this client is busy (${this.part}); use another one`)
-    if (verb === 'lock') return this.lock(zk, path)
-    if (verb !== 'unlock') return this.launch(zk, verb === 'master' ? runMaster : runWorker)
+    if (verb === 'unlock') return this.unlock()
+    if (this.part !== '') {
+      const remedy = this.part.endsWith(' lock') ? 'type unlock' : 'kill and start it'
+      throw new Error(`this client is busy (${this.part}); ${remedy}, or use another one`)
+    }
+    return verb === 'lock' ? this.lock(zk, path) : this.launch(zk, verb === 'master' ? runMaster : runWorker)
+  }
+
+  private async unlock(): Promise<string> {
+    if (this.part === 'wants lock') {
+      this.waiting.abort()
+      return 'no longer waits'
+    }
     if (this.part !== 'holds lock' || this.lease === null) throw new Error('this client holds no lock')
     this.become('')
     return this.lease.release().then(() => 'released')
   }
 
   private async lock(zk: ZooKeeper, path: string): Promise<string> {
+    // The constructor refuses an invalid path, so it runs before the client counts as busy.
+    const lock = new Lock(zk, path)
+    this.waiting = new AbortController()
     this.become('wants lock')
-    const lease = await new Lock(zk, path).acquire().finally(() => this.become(''))
+    const lease = await lock.acquire({ signal: this.waiting.signal }).finally(() => this.become(''))
     this.lease = lease
     this.become('holds lock')
     lease.signal.addEventListener('abort', () => {

@@ -2,6 +2,7 @@
 
 import { silentLogger } from '@tskeeper/server'
 import { type Machine, ServerNode, serverConfigLine, Transcript, VirtualNetwork, World } from '@tskeeper/simulator'
+import { Links } from './links.ts'
 import { PlaygroundRun, VIRTUAL_TIME_MAX_MS } from './playground-run.ts'
 import { type CommandExecution, SandboxClient } from './sandbox-client.ts'
 import type { DisplayedServerRole, ServerInspector } from './server-inspector.ts'
@@ -18,6 +19,8 @@ export type SandboxAction =
   | readonly ['kill' | 'start' | 'pause' | 'resume' | 'isolate' | 'rejoin' | 'lead', who: string]
   | readonly ['cut' | 'mend', one: string, other: string]
   | readonly ['type', client: string, line: string]
+  /** Repairs every link. */
+  | readonly ['heal']
   /** Begins the lesson's next step. */
   | readonly ['step']
 
@@ -64,8 +67,7 @@ export class Sandbox extends PlaygroundRun {
   readonly properties: Map<string, string>
   /** The progress of each lesson step that has begun. */
   readonly progress: LessonProgress[] = []
-  /** The machines that were cut off from all servers, as opposed to those that are alone because their peers were. */
-  readonly isolated: Set<Machine> = new Set()
+  readonly links: Links
   /** All actions, including those that are in the future after a rewind. */
   plan: readonly TimedSandboxAction[]
   private performedCount = 0
@@ -92,6 +94,11 @@ export class Sandbox extends PlaygroundRun {
       (homeId, index) => new SandboxClient({ network, index, homeId, serverCount: ids.length, recordEvent }),
     )
     this.clientMachines = this.clients.map(({ machine }) => machine)
+    this.links = new Links(
+      network,
+      nodes.map(({ machine }) => machine),
+      this.clientMachines,
+    )
     for (const node of nodes) {
       Object.assign(node.disk.pace, { syncMinMs: 3, syncMaxMs: 5 })
       this.world.after(0, () => node.start())
@@ -148,6 +155,10 @@ export class Sandbox extends PlaygroundRun {
   private perform(action: SandboxAction): void {
     if (action[0] === 'step') return this.beginStep()
     if (action[0] === 'type') return this.client(action[1]).type(action[2])
+    if (action[0] === 'heal') {
+      this.recordEvent('you', 'repair all links')
+      return this.links.heal()
+    }
     const [verb, who, other] = action
     const process = this.member(who)?.node ?? this.client(who)
     const { machine } = process
@@ -158,24 +169,8 @@ export class Sandbox extends PlaygroundRun {
     else if (verb === 'kill') process.killProcess()
     else if (verb === 'lead' && process instanceof ServerNode) {
       process.moveLeader(process.id, (outcome) => outcome instanceof Error && this.recordEvent(machine.name, outcome.message))
-    } else if (verb !== 'start') this.changeLinks(verb === 'cut' || verb === 'isolate' ? 'cut' : 'mend', machine, peer)
-  }
-
-  /** Cuts or mends the machine's link to `peer`, or without one, its links to the servers. */
-  private changeLinks(change: 'cut' | 'mend', machine: Machine, peer: Machine | null): void {
-    const { isolated, network } = this
-    const servers = this.members.map((member) => member.machine)
-    // Reconnecting one server must not end the isolation of another.
-    const isKept = (server: Machine): boolean => change === 'mend' && servers.includes(machine) && isolated.has(server)
-    for (const other of peer ? [peer] : servers.filter((server) => server !== machine && !isKept(server))) {
-      network[change](machine.address, other.address)
-      network[change](other.address, machine.address)
-    }
-    for (const from of peer ? [machine, peer] : [machine]) {
-      const isAlone = servers.every((to) => to === from || this.traffic.isCut({ from, to }))
-      if (change === 'cut' && isAlone) isolated.add(from)
-      else if (!isAlone || peer === null) isolated.delete(from)
-    }
+    } else if (verb === 'isolate' || verb === 'rejoin') this.links[verb](machine)
+    else if ((verb === 'cut' || verb === 'mend') && peer !== null) this.links[verb]({ from: machine, to: peer })
   }
 
   private beginStep(): void {
