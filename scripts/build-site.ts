@@ -1,9 +1,4 @@
-// Builds the manual as a static site in release/site:
-//
-//   npm run docs:site                       for the root of a host
-//   npm run docs:site -- --base /manual/    for a directory of a host
-//   npm run docs:site -- --serve            also serves it on this machine, until Ctrl-C
-//   npm run docs:site -- --serve --port N   on this port, instead of a free one
+// Builds the manual as a static site in release/site. See --help.
 //
 // The site has every file that a reader can reach from the README. Its generator is VitePress, which is installed in site/.
 
@@ -11,8 +6,8 @@ import { execSync } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join, posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { parseArgs } from 'node:util'
 import { context } from 'esbuild'
+import { readCommandLine, UsageError } from '../packages/bench/src/command-line.ts'
 import { playgroundPage } from './bundle-playground.ts'
 import { linksOf, reachableFrom, replaceLinks } from './manual.ts'
 
@@ -24,14 +19,24 @@ const INDEX = 'docs/README.md'
 const PICTURE = /\.(?:png|svg)$/
 const LANGUAGES: Readonly<Record<string, string>> = { '.ts': 'ts', '.mjs': 'js', '.json': 'json', '.yaml': 'yaml', '.sh': 'sh' }
 
-const { values } = parseArgs({
-  options: { base: { type: 'string', default: '/' }, serve: { type: 'boolean', default: false }, port: { type: 'string' } },
+const USAGE = `usage: docs:site [options]
+
+Builds the manual as a static site in release/site, with search and the playground.
+
+  --base PATH   for this directory of a host, as in /manual/ (/)
+  --serve       also serve it on this machine, until Ctrl-C
+  --port N      the port for --serve (a free one)`
+
+const options = { base: { type: 'string', default: '/' }, serve: { type: 'boolean' }, port: { type: 'string' } } as const
+const { values } = readCommandLine(USAGE, { options }, (commandLine) => {
+  const { base, serve: isServed, port } = commandLine.values
+  if (!/^\/(?:[\w-][\w.-]*\/)*$/.test(base))
+    throw new UsageError(`--base ${base} must begin and end with a slash, as in /manual/`)
+  if (isServed && base !== '/') throw new UsageError('--serve serves the site at /, so leave out --base')
+  if (port !== undefined && !isServed) throw new UsageError('--port needs --serve')
+  if (!/^\d+$/.test(port ?? '0') || Number(port) > 65_535) throw new UsageError(`--port ${port} must be a number from 0 to 65535`)
+  return commandLine
 })
-if (!/^\/(?:[\w-][\w.-]*\/)*$/.test(values.base)) fail(`--base ${values.base} must begin and end with a slash, as in /manual/`)
-if (values.serve && values.base !== '/') fail('--serve serves the site at /, so leave out --base')
-if (values.port !== undefined && !values.serve) fail('--port needs --serve')
-if (!/^\d+$/.test(values.port ?? '0') || Number(values.port) > 65_535)
-  fail(`--port ${values.port} must be a number from 0 to 65535`)
 
 // Listen first, so that a port in use is reported before the long build.
 const address = values.serve ? await serve(values.port) : null
@@ -43,9 +48,9 @@ if (address !== null) console.log(address)
 
 async function serve(wantedPort: string | undefined): Promise<string> {
   mkdirSync(SITE, { recursive: true })
-  const options = { servedir: SITE, host: '127.0.0.1', ...(wantedPort !== undefined && { port: Number(wantedPort) }) }
+  const settings = { servedir: SITE, host: '127.0.0.1', ...(wantedPort !== undefined && { port: Number(wantedPort) }) }
   const { port } = await (await context({}))
-    .serve(options)
+    .serve(settings)
     .catch((error: Error) => fail(`${error.message}. Choose another --port`))
   return `http://127.0.0.1:${port}/`
 }

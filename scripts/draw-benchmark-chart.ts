@@ -5,6 +5,7 @@
 // A test fails when the chart and the results disagree.
 
 import { readFileSync, writeFileSync } from 'node:fs'
+import { readCommandLine } from '../packages/bench/src/command-line.ts'
 
 /** The rows of the chart, and their labels. They include the rows in which tskeeper gains least. */
 const LABELS: Readonly<Record<string, string>> = {
@@ -87,5 +88,6 @@ function text(x: number, y: number, content: string, attributes = ''): string {
 }
 
 if (import.meta.main) {
+  readCommandLine('usage: docs:chart\n\nDraws docs/pictures/throughput.svg from the recorded results.', {}, () => undefined)
   writeFileSync(new URL('../docs/pictures/throughput.svg', import.meta.url), renderChart())
 }

@@ -5,6 +5,7 @@
 
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
+import { readCommandLine } from '../../packages/bench/src/command-line.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 
@@ -50,5 +51,10 @@ function withLinks(manifest: string, page: string, tag: string, directory?: stri
 }
 
 if (import.meta.main) {
+  readCommandLine(
+    'usage: release:address\n\nWrites the address of the repository into the manifests, the alerts and the chart.',
+    {},
+    () => undefined,
+  )
   for (const [path, text] of addressedFiles(process.env)) writeFileSync(`${ROOT}${path}`, text)
 }

@@ -10,6 +10,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { SERVER_VERSION } from '@tskeeper/server/internal/tools'
+import { readCommandLine } from '../../packages/bench/src/command-line.ts'
+
+readCommandLine(
+  'usage: release:executable\n\nBuilds one executable for this system from the files of release:pack.',
+  {},
+  () => undefined,
+)
 
 const RELEASE = fileURLToPath(new URL('../../release', import.meta.url))
 

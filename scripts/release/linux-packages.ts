@@ -10,6 +10,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { SERVER_VERSION } from '@tskeeper/server/internal/tools'
+import { readCommandLine } from '../../packages/bench/src/command-line.ts'
+
+readCommandLine('usage: release:linux\n\nBuilds the Debian and RPM packages in release/. Needs nfpm.', {}, () => undefined)
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 // Only the release workflow sets the field: see address.ts.

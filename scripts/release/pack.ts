@@ -15,9 +15,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { BUILT_ON, SERVER_VERSION } from '@tskeeper/server/internal/tools'
+import { readCommandLine } from '../../packages/bench/src/command-line.ts'
 import { bundleSingleFile } from '../bundle.ts'
 import { reachableFrom } from '../manual.ts'
 import { packDirectory } from './tar-archive.ts'
+
+readCommandLine('usage: release:pack\n\nBuilds the packages, the archive and the single file in release/.', {}, () => undefined)
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const RELEASE = join(ROOT, 'release')

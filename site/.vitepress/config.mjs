@@ -59,6 +59,8 @@ export default {
     // The pages are written for GitHub: headings keep its ids, and braces are text.
     anchor: { slugify: anchorOf },
     attrs: { disable: true },
+    // The default themes have colours below the contrast of 4.5 that WCAG asks of text.
+    theme: { light: 'github-light-high-contrast', dark: 'github-dark-default' },
     codeTransformers: [COPY_COMMANDS],
     config(markdown) {
       markdown.core.ruler.push('records', markRecords)

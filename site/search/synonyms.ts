@@ -81,7 +81,15 @@ too many > limit
 file descriptor, open files, ulimit, emfile
 tls, ssl, mtls, encrypt
 cert, certificate
-rotate, renew
+rotate, renew > change
+reset > change
+update password > change password
+throttle, rate limit, slow down, limit a queue
+suspend, halt > pause
+abort > cancel
+rename > mv
+resize, grow > add a member
+change leader, switch leader, transfer leadership, leader transfer
 authentication, auth, login, credentials, password
 acl, permission, access control, authorisation
 harden, protect, restrict > security, acl

@@ -1,19 +1,19 @@
-// Checks how the developers' commands answer wrong options. `npm run generate` represents all, because they parse the command
-// line in the same way.
+// Checks how the developers' commands answer --help and wrong options.
 
 import { spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 
-const COMMAND = fileURLToPath(new URL('../../scripts/generate.ts', import.meta.url))
+const cwd = fileURLToPath(new URL('../../', import.meta.url))
 
-function answerTo(...words: readonly string[]): { status: number | null; stdout: string; stderr: string } {
-  const { status, stdout, stderr } = spawnSync(process.execPath, [COMMAND, ...words], { encoding: 'utf8' })
+function answerTo(file: string, ...words: readonly string[]): { status: number | null; stdout: string; stderr: string } {
+  const { status, stdout, stderr } = spawnSync(process.execPath, [file, ...words], { cwd, encoding: 'utf8' })
   return { status, stdout, stderr }
 }
 
 test('--help prints what the command does and its options, and nothing else happens', () => {
-  expect(answerTo('--help')).toEqual({
+  expect(answerTo('scripts/generate.ts', '--help')).toEqual({
     status: 0,
     stdout: expect.stringMatching(/^usage: generate \[options\]\n\n.+\n\n(?: {2}--.+\n)+$/),
     stderr: '',
@@ -24,8 +24,21 @@ test.each([
   ['an option that there is not', ['--nonsense', '1'], "Unknown option '--nonsense'"],
   ['a value that cannot be', ['--only', 'moon'], '--only moon: one of '],
 ])('%s is named in one line, and nothing else happens', (_mistake, words, message) => {
-  const { status, stdout, stderr } = answerTo(...words)
+  const { status, stdout, stderr } = answerTo('scripts/generate.ts', ...words)
   expect({ status, stdout }).toEqual({ status: 1, stdout: '' })
   expect(stderr).toMatch(/^.+\n--help lists the options\n$/)
   expect(stderr).toContain(message)
+})
+
+const { scripts } = JSON.parse(readFileSync(`${cwd}package.json`, 'utf8')) as { scripts: Record<string, string> }
+/** The commands that pass their arguments to a file in scripts/. `bench` passes them on to a benchmark. */
+const COMMANDS = Object.entries(scripts).flatMap(([name, line]) => {
+  const file = /node (scripts\/\S+\.ts)$/.exec(line)?.[1]
+  return file === undefined || name === 'bench' ? [] : { name, file }
+})
+
+test.each(COMMANDS)('$name answers --help with its usage, and refuses an unknown option', ({ name, file }) => {
+  expect(answerTo(file, '--help')).toEqual({ status: 0, stdout: expect.stringMatching(`^usage: ${name}\\b`), stderr: '' })
+  const stderr = "Unknown option '--nonsense'\n--help lists the options\n"
+  expect(answerTo(file, '--nonsense')).toEqual({ status: 1, stdout: '', stderr })
 })

@@ -4,6 +4,7 @@ import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
+import { createRequire } from 'node:module'
 import type { AddressInfo } from 'node:net'
 import { extname, join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -129,6 +130,49 @@ test('a search for a dead server finds how to replace it', async () => {
       )
       .toContain('#replace-a-member')
 })
+
+test.each([
+  ['#limit-a-queue', 'throttle jobs', 'rate limit jobs', 'throttle a queue', 'slow down a queue'],
+  ['#change-a-password', 'change password', 'rotate password', 'reset password', 'update password', 'forgot admin password'],
+  ['#pause-a-queue', 'suspend a queue', 'halt job processing'],
+  ['#delay-or-cancel-a-job', 'abort a job'],
+  ['#failover-and-leader-transfer', 'change leader', 'switch the leader'],
+  ['#add-a-member', 'resize cluster'],
+])('everyday words find the section %s', async (section, ...questions) => {
+  await using page = await browser.newPage()
+  const search = await openSearch(page)
+  for (const question of questions)
+    expect
+      .soft(
+        (await search(question)).map(({ hash }) => hash),
+        question,
+      )
+      .toContain(section)
+})
+
+test.each(['light', 'dark'] as const)(
+  'in the %s scheme, text and every colour of code have enough contrast',
+  async (colorScheme) => {
+    const styles = pages().flatMap((path) => readFileSync(join(SITE, path), 'utf8').match(/--shiki-light:[^"]+/g) ?? [])
+    expect(new Set(styles).size).toBeGreaterThan(5)
+    await using page = await browser.newPage({ colorScheme, reducedMotion: 'reduce' })
+    await visit(page, 'docs/using/guide.html')
+    await page.evaluate(readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8'))
+    const findings = await page.evaluate(
+      async (used) => {
+        // One code block gets a sample of each style of the whole site.
+        document
+          .querySelector('pre code')
+          ?.insertAdjacentHTML('beforeend', used.map((style) => `\n<span style="${style}">sample</span>`).join(''))
+        const { axe } = window as unknown as { axe: typeof import('axe-core') }
+        const { violations } = await axe.run(document, { runOnly: 'color-contrast' })
+        return violations.flatMap(({ nodes }) => nodes.map(({ html, any }) => `${html}: ${any[0]?.message}`))
+      },
+      [...new Set(styles)],
+    )
+    expect(findings).toEqual([])
+  },
+)
 
 test('the copy button copies the commands of a terminal session, and the whole of any other block', async () => {
   await using page = await browser.newPage({ permissions: ['clipboard-read', 'clipboard-write'] })
