@@ -50,3 +50,9 @@ test('every type and interface has the same words as in the sources', () => {
       wordsOf(code.split(/^(?=const |function )/m)[0] ?? ''),
     )
 })
+
+test('the members that the queues share are printed once', () => {
+  const having = (text: string): unknown[] => entries.filter(({ code }) => code.includes(text)).map(({ name }) => name)
+  expect(having('\n  setLimits(')).toEqual(['FifoQueue'])
+  expect(having('those of FifoQueue')).toEqual(['DelayQueue', 'PriorityQueue'])
+})

@@ -76,7 +76,7 @@ test('the chart shows the recorded results; `npm run docs:chart` draws it again'
   expect(readFileSync(new URL('../../docs/pictures/throughput.svg', import.meta.url), 'utf8')).toBe(renderChart())
 })
 
-test("the recipes' guide says what a database's key cannot do", () => {
-  const recipes = readFileSync(new URL('../../docs/using/recipes.md', import.meta.url), 'utf8')
-  expect(recipes).toMatch(/unique row in a database\?.*does not tell you that the master died/)
+test("the architecture says what a database's key cannot do", () => {
+  const page = readFileSync(new URL('../../ARCHITECTURE.md', import.meta.url), 'utf8')
+  expect(page).toMatch(/unique row in a database\?.*does not tell you that the master died/)
 })

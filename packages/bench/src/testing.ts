@@ -1,5 +1,5 @@
 // Measures how long @tskeeper/testing takes until a server or an ensemble is ready: the first one of a process, and the following
-// ones. Exits with 1 if a median is above the limit in docs/using/testing.md.
+// ones. Exits with 1 if a median is above its limit.
 
 import { fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
