@@ -11,7 +11,7 @@ import type { SessionLife } from '@tskeeper/history/session-lifetime'
 import type { NodeOrigin } from '@tskeeper/history/snapshot-node-lookup'
 import { formatAcl } from '@tskeeper/protocol'
 import { hexText, shownText } from '@tskeeper/protocol/basics'
-import { durationText, timeText } from '../text/time-arguments.ts'
+import { durationText, exactDurationText, timeText } from '../text/time-arguments.ts'
 
 /** The column widths for a zxid in the first 255 epochs, and for a session id. */
 const ZXID_WIDTH = 12
@@ -33,7 +33,7 @@ export function changeText(change: Change, hasPath: boolean): string {
 function mutationText(mutation: NodeMutation): string {
   switch (mutation.type) {
     case 'created': {
-      const kind = mutation.kind === 'ttl' ? `with ${durationText(mutation.ttlMs ?? 0)} to live` : mutation.kind
+      const kind = mutation.kind === 'ttl' ? `with ${exactDurationText(mutation.ttlMs ?? 0)} to live` : mutation.kind
       return `created${mutation.kind === 'persistent' ? '' : `, ${kind}`}: ${shownData(mutation.data)}`
     }
     case 'set':
@@ -72,7 +72,7 @@ export function sessionText(session: SessionLife, clients: readonly SessionClien
   const length = beganMs === null || endedMs === null ? '' : ` (${durationText(endedMs - beganMs)})`
   const open = hasGaps ? ', still open or ended in a gap' : ', still open'
   const ended = endedMs === null ? open : ` to ${timeText(endedMs)}${length}, ${endReasonText[ending ?? 'closed']}`
-  const timeout = timeoutMs === null ? '' : `; time-out ${durationText(timeoutMs)}`
+  const timeout = timeoutMs === null ? '' : `; time-out ${exactDurationText(timeoutMs)}`
   const connections = clients
     .slice(-DISPLAYED_CLIENTS_MAX)
     .map((client) => `${' '.repeat(SESSION_WIDTH + 2)}${clientText(client)}\n`)

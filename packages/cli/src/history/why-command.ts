@@ -5,7 +5,7 @@ import type { NodeExplanation } from '@tskeeper/history/node-explanation'
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { durationText, POINT_IN_TIME_HELP, parsePointInTime, timeText } from '../text/time-arguments.ts'
+import { exactDurationText, POINT_IN_TIME_HELP, parsePointInTime, timeText } from '../text/time-arguments.ts'
 import { explanationJson } from './history-json.ts'
 import { HISTORY_LOCATION_OPTIONS, locateHistory, singlePathArgument } from './history-location.ts'
 import { queryHistory, revealsLogGap } from './query-history.ts'
@@ -51,5 +51,5 @@ export function explanationText(explanation: NodeExplanation): string {
 
 function pieceText(piece: StoryPiece): string {
   if (typeof piece === 'string') return piece
-  return 'timeMs' in piece ? timeText(piece.timeMs) : durationText(piece.durationMs)
+  return 'timeMs' in piece ? timeText(piece.timeMs) : exactDurationText(piece.durationMs)
 }

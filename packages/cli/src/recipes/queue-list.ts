@@ -6,6 +6,7 @@ import { NO_LIMITS, type QueueLimits } from '@tskeeper/protocol/layouts'
 import { type QueueState, RecipeStateReader } from '@tskeeper/protocol/recipe-state'
 import type { Environment } from '../command/environment.ts'
 import { forEachConcurrently } from '../subtree/tree-walk.ts'
+import { exactDurationText } from '../text/time-arguments.ts'
 import { tableText } from './locks-text.ts'
 import { ClientRecipeSource, searchQueues } from './recipe-search.ts'
 
@@ -58,20 +59,8 @@ export async function printQueues(
 
 /** Such as `5 running, 100 per 1 min`. Empty without limits. */
 export function limitsText({ runningMax, rate }: QueueLimits): string {
-  const parts = [runningMax && `${runningMax} running`, rate && `${rate.count} per ${windowText(rate.windowMs)}`]
+  const parts = [runningMax && `${runningMax} running`, rate && `${rate.count} per ${exactDurationText(rate.windowMs)}`]
   return parts.filter((part) => part !== null).join(', ')
-}
-
-/** Exact, because `durationText` rounds. */
-function windowText(windowMs: number): string {
-  const units = [
-    ['d', 86_400_000],
-    ['h', 3_600_000],
-    ['min', 60_000],
-    ['s', 1000],
-  ] as const
-  const [unit, unitMs] = units.find(([, unitMs]) => windowMs % unitMs === 0) ?? ['ms', 1]
-  return `${windowMs / unitMs} ${unit}`
 }
 
 async function readRow(source: ClientRecipeSource, path: string): Promise<QueueRow> {

@@ -1,10 +1,10 @@
 // Parses and formats durations and moments: times and zxids. Times are in the local time zone unless they specify another.
 
 import type { Moment } from '@tskeeper/history/point-in-time'
-import { readDuration, readTime, TimeError, timeText } from '@tskeeper/server/internal/offline/time-format'
+import { durationText, exactDurationText, readDuration, readTime, TimeError, timeText } from '@tskeeper/server/internal/offline/time-format'
 import { CommandError } from '../command/command-error.ts'
 
-export { timeText }
+export { durationText, exactDurationText, timeText }
 
 const ZXID_HEX_DIGITS_MAX = 14
 /** How far the leader's clock may be ahead of the local one before a time counts as being in the future. */
@@ -46,17 +46,4 @@ export function parseTimeoutSeconds(text: string | undefined, defaultSeconds: nu
   const timeMs = readDuration(text ?? `${defaultSeconds}`, 1000)
   if (timeMs === null) throw new CommandError(`--timeout must be a time such as 60 (seconds) or 1h30m, not ${text}`)
   return timeMs / 1000
-}
-
-/** `850 ms`, `12.3 s`, `4 min 5 s`, `3 h 20 min` or `12 d 4 h`. */
-export function durationText(durationMs: number): string {
-  const seconds = Math.round(durationMs / 1000)
-  if (durationMs < 1000) return `${durationMs} ms`
-  if (durationMs < 60_000) return `${Math.round(durationMs / 100) / 10} s`
-  const pair = (unit: string, unitSeconds: number, part: string, partSeconds: number): string => {
-    const rest = Math.floor((seconds % unitSeconds) / partSeconds)
-    return `${Math.floor(seconds / unitSeconds)} ${unit}${rest === 0 ? '' : ` ${rest} ${part}`}`
-  }
-  if (seconds < 3600) return pair('min', 60, 's', 1)
-  return seconds < 86_400 ? pair('h', 3600, 'min', 60) : pair('d', 86_400, 'h', 3600)
 }

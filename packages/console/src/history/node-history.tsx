@@ -3,7 +3,7 @@ import { readTime, TimeError } from '@tskeeper/server/internal/offline/time-form
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { DialogButton } from '../layout/dialog-button.tsx'
-import { pluralize, timeText, durationText, exactTimeText } from '../text/quantities.ts'
+import { pluralize, timeText, exactDurationText, exactTimeText } from '../text/quantities.ts'
 import { ChangeItem } from './change-item.tsx'
 import { VersionDiff } from './version-diff.tsx'
 import { HistoryFooter } from './history-footer.tsx'
@@ -160,5 +160,5 @@ function Explanation({ query }: { readonly query: Readonly<Record<string, string
 
 function pieceText(piece: StoryPiece): string {
   if (typeof piece === 'string') return piece
-  return 'timeMs' in piece ? exactTimeText(piece.timeMs) : durationText(piece.durationMs)
+  return 'timeMs' in piece ? exactTimeText(piece.timeMs) : exactDurationText(piece.durationMs)
 }

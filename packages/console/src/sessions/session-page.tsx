@@ -5,7 +5,7 @@ import { AbsentMembers } from '../members/absent-members.tsx'
 import { useAllMembersQuery } from '../members/use-all-members-query.tsx'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
-import { agoText, pluralize, countText, durationText, latencyText, timeText } from '../text/quantities.ts'
+import { agoText, pluralize, countText, exactDurationText, latencyText, timeText } from '../text/quantities.ts'
 import { connectedSinceMs } from './merged-sessions.ts'
 import { fullOperationName } from './operation-text.ts'
 
@@ -44,7 +44,7 @@ function SessionSummary({ server, reply }: MemberAnswer<SessionReply>): JSX.Elem
   const { session, ephemerals, watches } = reply
   const { connection, timeoutMs } = session
   const nowMs = Date.now()
-  const details: (readonly [string, ComponentChildren])[] = [['Timeout', durationText(timeoutMs)]]
+  const details: (readonly [string, ComponentChildren])[] = [['Timeout', exactDurationText(timeoutMs)]]
   if (connection === null) details.push(['Client', 'no known connection'])
   else {
     const { address, sinceMs, lastOperation, lastAnswerMs, latencyMs, outstanding, received, sent } = connection

@@ -5,7 +5,7 @@ import { ErrorMessage } from '../layout/error-message.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { useAllMembersQuery } from '../members/use-all-members-query.tsx'
 import { routeHash } from '../route.ts'
-import { agoText, pluralize, countText, durationText, latencyText } from '../text/quantities.ts'
+import { agoText, pluralize, countText, exactDurationText, latencyText } from '../text/quantities.ts'
 import { countSessions, mergeSessions, type SessionWithServer } from './merged-sessions.ts'
 import { fullOperationName } from './operation-text.ts'
 import { RequestTable } from './request-table.tsx'
@@ -128,7 +128,7 @@ function SessionRow({ session, nowMs }: { readonly session: SessionWithServer; r
         {server !== null && <b class="tag">server {server}</b>}
       </td>
       <td class="number" data-label="Timeout">
-        {durationText(timeoutMs)}
+        {exactDurationText(timeoutMs)}
       </td>
       <td data-label="Last request">
         {connection !== null && last !== null && (

@@ -1,8 +1,8 @@
 // Formats numbers for display, with up to three significant digits and a suitable unit.
 
-import { timeText as exactTimeText } from '@tskeeper/server/internal/offline/time-format'
+import { durationText, exactDurationText, timeText as exactTimeText } from '@tskeeper/server/internal/offline/time-format'
 
-export { exactTimeText }
+export { durationText, exactDurationText, exactTimeText }
 
 const grouped = new Intl.NumberFormat('en')
 
@@ -43,32 +43,10 @@ export function bytesText(bytes: number): string {
   return `${unit === 0 ? value : digits(value)} ${units[unit]}`
 }
 
-const SECOND = 1000
-const MINUTE = 60 * SECOND
-const HOUR = 60 * MINUTE
-const DAY = 24 * HOUR
-
-/** The two largest units: `45 s`, `3 min 20 s`, `2 d 4 h`. */
-export function durationText(ms: number): string {
-  const units = [
-    [DAY, 'd'],
-    [HOUR, 'h'],
-    [MINUTE, 'min'],
-    [SECOND, 's'],
-  ] as const
-  const first = units.findIndex(([length]) => ms >= length)
-  if (first < 0) return ms < 1 ? '0 s' : `${Math.round(ms)} ms`
-  const [length, name] = units[first] ?? units[3]
-  const text = `${Math.floor(ms / length)} ${name}`
-  const next = units[first + 1]
-  const rest = next === undefined ? 0 : Math.floor((ms % length) / next[0])
-  return rest === 0 || next === undefined ? text : `${text} ${rest} ${next[1]}`
-}
-
 /** `now`, `3 min ago`. */
 export function agoText(thenMs: number, nowMs: number): string {
-  const ms = nowMs - thenMs
-  return ms < 2 * SECOND ? 'now' : `${durationText(ms).split(' ').slice(0, 2).join(' ')} ago`
+  const seconds = Math.floor((nowMs - thenMs) / 1000)
+  return seconds < 2 ? 'now' : `${durationText(seconds * 1000).split(' ').slice(0, 2).join(' ')} ago`
 }
 
 /** Formats a time in the browser's time zone: `2026-11-20 18:06:00+01:00`. */

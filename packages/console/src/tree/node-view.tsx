@@ -8,7 +8,7 @@ import { NodeActions } from '../edit/node-actions.tsx'
 import { ErrorMessage } from '../layout/error-message.tsx'
 import { type JobListChoice, routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
-import { bytesText, countText, durationText } from '../text/quantities.ts'
+import { countText, exactDurationText } from '../text/quantities.ts'
 import { AclPanel } from './acl-panel.tsx'
 import { ChangesPanel } from './changes-panel.tsx'
 import { DataView } from './data-view.tsx'
@@ -57,7 +57,7 @@ export function NodeView({ path, jobs, editing, onChildren }: NodeViewProps): JS
       {error !== null && <ErrorMessage error={error} hint="This is the node’s last known state." />}
       <p class="node-kind">
         <NodeIcon kind={kind} /> {kind}
-        {ttlMs !== null && `, ${durationText(ttlMs)}`}: {NODE_KIND_DESCRIPTIONS[kind]}
+        {ttlMs !== null && `, ${exactDurationText(ttlMs)}`}: {NODE_KIND_DESCRIPTIONS[kind]}
       </p>
       <RecipeView key={path} path={path} jobs={jobs} childCount={stat.childCount} />
       <NodeActions path={path} stat={stat} isEphemeral={kind === 'ephemeral'} editing={editing} isWatched={isWatched} onWatch={() => setWatched(!isWatched)} />
@@ -100,29 +100,23 @@ function QuotaPanel({ quota }: { readonly quota: QuotaView }): JSX.Element {
       <h2>
         Quota of <code><EscapedText text={quota.path} /></code>
       </h2>
-      <QuotaMeter limit={quota.count} format={countText} unit=" nodes" />
-      <QuotaMeter limit={quota.bytes} format={bytesText} unit="" />
+      <QuotaMeter limit={quota.count} unit="nodes" />
+      <QuotaMeter limit={quota.bytes} unit="bytes" />
     </section>
   )
 }
 
-interface QuotaMeterProps {
-  readonly limit: QuotaLimitView
-  readonly format: (value: number) => string
-  readonly unit: string
-}
-
-function QuotaMeter({ limit, format, unit }: QuotaMeterProps): JSX.Element {
+function QuotaMeter({ limit, unit }: { readonly limit: QuotaLimitView; readonly unit: string }): JSX.Element {
   const { used, soft, hard } = limit
   const highest = hard ?? soft
-  if (highest === null) return <p class="quota">{`${format(used)}${unit}, no limit`}</p>
+  if (highest === null) return <p class="quota">{`${countText(used)} ${unit}, no limit`}</p>
   return (
     <p class="quota">
       <span>
-        {`${format(used)} of ${format(highest)}${unit}`} {hard === null && <small>soft limit: only logs a warning</small>}
+        {`${countText(used)} of ${countText(highest)} ${unit}`} {hard === null && <small>soft limit: only logs a warning</small>}
       </span>
       <meter min={0} max={highest} high={highest * 0.8} optimum={0} value={used}>
-        {format(used)}
+        {countText(used)}
       </meter>
     </p>
   )

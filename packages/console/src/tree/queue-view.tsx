@@ -8,7 +8,7 @@ import { AbsentMembers } from '../members/absent-members.tsx'
 import { type JobListChoice, routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { bytesOfBase64, textOfBytes } from '../text/node-data.ts'
-import { bytesText, countText, durationText, timeText } from '../text/quantities.ts'
+import { bytesText, countText, durationText, exactDurationText, timeText } from '../text/quantities.ts'
 import { ago, Head, HIDDEN, knownCount, NodeLink, Session, useAddresses } from './recipe-parts.tsx'
 
 const PAYLOAD_CHARACTERS_MAX = 200
@@ -236,6 +236,6 @@ function queueCommand(path: string, options: string, connectOptions: string): st
 }
 
 function limitsText({ runningMax, rate }: NonNullable<QueueState['limits']>): string {
-  const parts = [runningMax && `${countText(runningMax)} running`, rate && `${countText(rate.count)} per ${durationText(rate.windowMs)}`]
+  const parts = [runningMax && `${runningMax} running`, rate && `${rate.count} per ${exactDurationText(rate.windowMs)}`]
   return parts.filter((part) => part !== null).join(', ')
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { agoText, bytesText, compactNumberText, durationText, latencyText, pluralize } from '../../src/text/quantities.ts'
+import { agoText, bytesText, compactNumberText, latencyText, pluralize } from '../../src/text/quantities.ts'
 
 test('numbers are shortened to at most three significant digits', () => {
   expect([0, 0.25, 1.234, 12.34, 340.4, 999.4, 999.6, 4321, 9_995, 12_345, 999_400, 999_600].map(compactNumberText)).toEqual([
@@ -32,18 +32,9 @@ test('latencies use the unit that gives the shortest text', () => {
   ])
 })
 
-test('durations name their two largest units', () => {
-  const [second, minute, hour, day] = [1000, 60_000, 3_600_000, 86_400_000]
-  expect([0, 24, 45 * second, 200 * second, hour, 2 * day + 4 * hour + minute, 3 * day + minute].map(durationText)).toEqual([
-    '0 s',
-    '24 ms',
-    '45 s',
-    '3 min 20 s',
-    '1 h',
-    '2 d 4 h',
-    '3 d',
-  ])
-  expect([agoText(1000, 2500), agoText(0, 200 * second)]).toEqual(['now', '3 min ago'])
+test('an age has one unit, and no fraction', () => {
+  const ages = [-5000, 1500, 12_340, 59_990, 200_000, 187_200_000].map((ageMs) => agoText(0, ageMs))
+  expect(ages).toEqual(['now', 'now', '12 s ago', '59 s ago', '3 min ago', '2 d ago'])
 })
 
 test('sizes get binary units, and counts get singular or plural nouns', () => {

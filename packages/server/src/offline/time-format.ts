@@ -1,4 +1,4 @@
-// Formats and parses times for the command line and the console. `readTime` accepts every format that any part of the product
+// Formats and parses times and durations for the command line and the console. `readTime` accepts every format that any part of the product
 // prints. This module also runs in the browser, and never reads the clock.
 
 import { readDuration } from '../config/duration.ts'
@@ -22,6 +22,32 @@ export function timeText(timeMs: number): string {
   // Damaged files may contain a number that is not a valid time.
   if (Number.isNaN(wall.getTime())) return `${timeMs} ms`
   return `${wall.toISOString().slice(0, -1).replace('T', ' ')}${offsetText(offsetMs)}`
+}
+
+/** Rounds a measured duration: `850 ms`, `12.3 s`, `4 min 5 s`, `3 h 20 min` or `12 d 4 h`. */
+export function durationText(durationMs: number): string {
+  const seconds = Math.round(durationMs / 1000)
+  if (durationMs < 1000) return `${Math.round(durationMs)} ms`
+  if (durationMs < MINUTE_MS) return `${Math.round(durationMs / 100) / 10} s`
+  const pair = (unit: string, unitSeconds: number, part: string, partSeconds: number): string => {
+    const rest = Math.floor((seconds % unitSeconds) / partSeconds)
+    return `${Math.floor(seconds / unitSeconds)} ${unit}${rest === 0 ? '' : ` ${rest} ${part}`}`
+  }
+  if (seconds < 3600) return pair('min', 60, 's', 1)
+  return seconds < 86_400 ? pair('h', 3600, 'min', 60) : pair('d', 86_400, 'h', 3600)
+}
+
+const UNITS = [
+  ['d', DAY_MS],
+  ['h', HOUR_MS],
+  ['min', MINUTE_MS],
+  ['s', 1000],
+] as const
+
+/** Formats a setting, such as a timeout or a TTL, in the largest unit that divides it: `1500 ms`, `90 s` or `2 h`. */
+export function exactDurationText(durationMs: number): string {
+  const [unit, unitMs] = UNITS.find(([, unitMs]) => durationMs > 0 && durationMs % unitMs === 0) ?? ['ms', 1]
+  return `${durationMs / unitMs} ${unit}`
 }
 
 function localOffsetMs(timeMs: number): number {
