@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { exactDurationText, readDuration } from '../../src/offline/time-format.ts'
 
@@ -7,7 +7,7 @@ test('a setting has the largest unit that divides it', () => {
   expect(settingsMs.map(exactDurationText)).toEqual(['0 ms', '1500 ms', '90 s', '2 min', '3600001 ms', '25 h', '2 d'])
 })
 
-test('the text of every setting parses back to its value', () => {
+test('the text of every setting parses back to its value', async () => {
   const unitMs = fc.constantFrom(1, 100, 1000, 60_000, 3_600_000, 86_400_000)
-  fc.assert(fc.property(fc.nat(100_000), unitMs, (count, ms) => readDuration(exactDurationText(count * ms)) === count * ms))
+  await fc.assert(fc.property(fc.nat(100_000), unitMs, (count, ms) => readDuration(exactDurationText(count * ms)) === count * ms))
 })
