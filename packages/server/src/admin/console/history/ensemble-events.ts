@@ -23,6 +23,8 @@ interface Draft {
   readonly sessions: EndedSession[]
 }
 
+type Join = ServerEntry & { readonly event: 'joined' }
+
 /** The most events of each type. The limit is per type, so that frequent events such as slow syncs do not displace elections. */
 const EVENTS_MAX = 100
 /** Similar events of several servers or sessions within this time are merged into one. */
@@ -75,8 +77,7 @@ function incidentDrafts(entries: readonly ServerEntry[]): Map<ServerTrouble, Dra
       drafts.set(incident, leaderless.event)
       continue
     }
-    // No journal records a kill, but the followers of a leader notice it.
-    const timeMs = type === 'killed' ? leaderLossMs(incident, incidents, joins) : fromMs
+    const timeMs = type === 'no leader' ? fromMs : startMs(incident, incidents, joins)
     const event = draft(timeMs === null ? { ...kind, isUndated: true } : kind, timeMs ?? fromMs + 1, server ?? 0)
     if (type === 'no leader') leaderless = { event, toMs }
     drafts.set(incident, event)
@@ -84,20 +85,40 @@ function incidentDrafts(entries: readonly ServerEntry[]): Map<ServerTrouble, Dra
   return drafts
 }
 
-/** The moment before the followers of a killed leader lost it. Null if the server did not lead, or if none recorded the loss. */
-function leaderLossMs(
-  { server, fromMs, toMs }: ServerTrouble,
+/**
+ * Dates a server's problem, so that it precedes the failover that it caused. A leader's own record may be later than that of its
+ * followers: a pause counts only from the first timer that it delays, and clocks differ. No journal records a kill, so its time
+ * is null unless followers noticed it.
+ */
+function startMs(incident: ServerTrouble, incidents: readonly ServerTrouble[], joins: readonly Join[]): number | null {
+  const { type, fromMs, toMs } = incident
+  const losses = leaderLossesMs(incident, incidents, joins)
+  if (type === 'killed') {
+    const lossMs = losses.find((ms) => ms > fromMs && ms < (toMs ?? Number.POSITIVE_INFINITY))
+    return lossMs === undefined ? null : lossMs - 1
+  }
+  // A follower that lost the leader long before the others had a problem of its own.
+  const lossMs = losses.find((ms) => ms > (losses.at(-1) ?? ms) - MERGE_WINDOW_MS)
+  return lossMs === undefined ? fromMs : Math.min(fromMs, lossMs - 1)
+}
+
+/** The times at which the server's followers lost it for good, in order. None unless it led when the problem began. */
+function leaderLossesMs(
+  { server, fromMs }: ServerTrouble,
   incidents: readonly ServerTrouble[],
-  joins: readonly (ServerEntry & { readonly event: 'joined' })[],
-): number | null {
+  joins: readonly Join[],
+): number[] {
   const role = joins.findLast(({ writer, ms }) => writer === server && ms <= fromMs)
-  if (role?.leader !== server) return null
-  const electedMs = joins.find(({ epoch, ms }) => ms > fromMs && epoch > role.epoch)?.ms ?? Number.POSITIVE_INFINITY
+  if (role?.leader !== server) return []
+  const leaderless = incidents.filter(({ type }) => type === 'no leader')
+  if (leaderless.some((each) => each.server === server && each.fromMs > role.ms && each.fromMs < fromMs)) return []
+  const beganMs = joins.find(({ epoch, leader }) => epoch === role.epoch && leader === server)?.ms ?? role.ms
+  const electedMs = joins.find(({ epoch, ms }) => ms > beganMs && epoch > role.epoch)?.ms ?? Number.POSITIVE_INFINITY
   // A follower that joined this leader again had a problem of its own.
-  const loss = incidents.find(
-    (each) => each.type === 'no leader' && each.fromMs > fromMs && (each.toMs ?? electedMs) >= electedMs,
-  )
-  return loss !== undefined && loss.fromMs < Math.min(toMs ?? electedMs, electedMs) ? loss.fromMs - 1 : null
+  return leaderless
+    .filter((each) => each.server !== server && each.fromMs > beganMs && each.fromMs < electedMs)
+    .filter(({ toMs }) => (toMs ?? electedMs) >= electedMs)
+    .map((each) => each.fromMs)
 }
 
 /** Drops the brief "no leader" period of a server that is shutting down, which is not a separate outage. */

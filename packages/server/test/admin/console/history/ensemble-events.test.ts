@@ -78,9 +78,37 @@ test('a killed leader comes before the election of its successor, and after earl
   ])
 })
 
+/** Servers 1 and 2 lose server 3 at second 60, and elect server 2. */
+const FAILOVER = [joined(1, 1), joined(1, 2), looking(60, 1), looking(60.1, 2), joined(60.3, 1, 2, 2), joined(60.3, 2, 2, 2)]
+const paused = (second: number, writer: number, durationMs: number): ServerEntry =>
+  at(second, writer, { event: 'paused', durationMs })
+const inOrder = (entries: readonly ServerEntry[]): string[] =>
+  told(entries.toSorted((left, right) => left.ms - right.ms)).filter((event) => event !== 'expired *')
+
+// The leader's record is late because of its timers, or because its clock is ahead.
+test.each([-0.5, 0, 0.2, 0.9, 4, 40])("a leader's problem precedes its failover, although it is recorded %d s later", (late) => {
+  const problems = {
+    'paused 3': paused(66 + late, 3, 6000),
+    'slow disk 3': slow(66 + late, 3, 6000),
+    'stopped 3': at(60 + late, 3, { event: 'stop', why: null }),
+  }
+  for (const [name, problem] of Object.entries(problems))
+    expect(inOrder([...FAILOVER, joined(1.5 + late, 3), problem])).toEqual([name, 'no leader 1 2', 'elected 1 2'])
+})
+
+test.each<readonly [string, ServerEntry[], string[]]>([
+  ['a follower', [paused(66, 1, 5000)], ['paused 1']],
+  ['a leader that had resigned', [looking(63, 3), paused(70, 3, 5000)], ['no leader 3', 'paused 3']],
+])('the later pause of %s stays after the failover', (_, entries, expected) => {
+  expect(inOrder([...FAILOVER, joined(1, 3), ...entries])).toEqual(['no leader 1 2', 'elected 1 2', ...expected])
+})
+
+test("a leader's pause stays after the earlier partition of one follower", () => {
+  const events = inOrder([...FAILOVER, joined(1, 3), looking(55, 1), paused(66, 3, 5500)])
+  expect(events).toEqual(['no leader 1', 'paused 3', 'no leader 2', 'elected 1 2'])
+})
+
 test('a pause that several timers have recorded is one event', () => {
-  const paused = (second: number, writer: number, durationMs: number): ServerEntry =>
-    at(second, writer, { event: 'paused', durationMs })
   const entries = [paused(70, 1, 5000), paused(70, 3, 4000), paused(70.01, 1, 9000), paused(80, 1, 5000)]
   expect(told(entries)).toEqual(['paused 1', 'paused 3', 'paused 1', 'expired *'])
 })
