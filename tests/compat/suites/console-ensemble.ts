@@ -1,5 +1,5 @@
 /** Tests the web console of a member whose leader runs Apache's server. */
-import type { Gathered, LogReply, Overview } from '@tskeeper/server/internal/admin/console/api'
+import type { Gathered, HistoryReply, LogReply, Overview, TimelineReply } from '@tskeeper/server/internal/admin/console/api'
 import { ConsoleVisitor } from '../../support/console-visitor.ts'
 import { ProcessEnsemble, SUPER_DIGEST, SUPER_IDENTITY } from '../../support/process-ensemble.ts'
 import { freePort } from '../../support/server-process.ts'
@@ -50,5 +50,22 @@ async function useConsole(): Promise<void> {
     ['delete', { count: 1, version: 1 }],
   ] as const)
     checkEqual((await visitor.post(name, { path: '/edited', ...body })).status, 200, `the status of ${name}`)
+  const { changes } = await visitor.read<HistoryReply>('history', { path: '/edited' })
+  checkEqual(
+    changes.map(({ deed }) => deed.type),
+    ['deleted', 'set', 'created'],
+    'the history of the node',
+  )
+  const timeline = await visitor.read<TimelineReply>('timeline', { spanMs: '3600000' })
+  checkEqual(
+    timeline.events.flatMap((event) => (event.type === 'elected' ? event.leader : []))[0],
+    2,
+    'the last leader in the timeline',
+  )
+  checkEqual(
+    timeline.absent.map(({ state }) => state),
+    ['apache'],
+    'the members without a journal',
+  )
   checkEqual(JSON.parse((await visitor.post('sign-out')).text), { absent: [] }, 'the reply to the sign-out')
 }

@@ -2,7 +2,8 @@
 
 import { fileURLToPath } from 'node:url'
 import { hexText } from '@tskeeper/protocol/basics'
-import type { Gathered, SessionReply, WatchesView } from '@tskeeper/server/internal/admin/console/api'
+import { nodeRuntime } from '@tskeeper/server'
+import type { Gathered, PassReply, SessionReply, WatchesView } from '@tskeeper/server/internal/admin/console/api'
 import { expect, test } from 'vitest'
 import { ConsoleVisitor } from '../../support/console-visitor.ts'
 import { RawCreateMode } from '../../support/raw-records.ts'
@@ -70,4 +71,32 @@ test('unreachable members are listed with the reason', async () => {
   expect((await visitor.post('member', { sealed: 'log' })).status).toBe(403)
   const withToken = await new ConsoleVisitor(ensemble.consoleUrl(4)).signIn()
   expect((await gather<unknown>(withToken, 'log')).absent[0]?.problem).toBe('set the same console.password on all members')
+})
+
+const OUTDATED = "The link has expired, or the members' clocks differ by more than a minute. Enter the password."
+
+test.each([1, -1])("a member's clock may differ by a minute for links, and by five for queries (direction %i)", async (sign) => {
+  const real = nodeRuntime().clock
+  let skewMs = 0
+  const clock = { nowMs: () => real.nowMs() + sign * skewMs, monotonicMs: () => real.monotonicMs() }
+  await using ensemble = await EnsembleFixture.start(2, { ...OPTIONS, runtimeOf: (id) => (id === 2 ? { clock } : {}) })
+  const visitor = await new ConsoleVisitor(ensemble.consoleUrl(1)).signIn(PASSWORD)
+  const linked = new ConsoleVisitor(ensemble.consoleUrl(2))
+  const followLink = async (): Promise<unknown> => {
+    const { pass } = await visitor.read<PassReply>('pass', { host: linked.host })
+    return JSON.parse((await linked.post('sign-in', { password: pass })).text)
+  }
+  skewMs = 20_000
+  expect(await followLink()).toMatchObject({ serverId: 2 })
+
+  skewMs = 600_000
+  expect((await gather(visitor, 'log')).absent).toEqual([
+    { server: 2, state: 'refusing', problem: expect.stringMatching(/^Its clock differs by \d+ s; the limit is 300 s\.$/) },
+  ])
+
+  skewMs = 180_000
+  expect(await followLink()).toEqual({ error: 'wrong password', message: OUTDATED })
+  expect(await gather(visitor, 'log')).toMatchObject({ answers: [{ server: 1 }, { server: 2 }], absent: [] })
+  expect(JSON.parse((await visitor.post('sign-out')).text)).toEqual({ absent: [] })
+  expect((await linked.ask('api/visit')).status).toBe(401)
 })

@@ -13,6 +13,7 @@ import type { SignedToken, TokenSigner } from './token-signer.ts'
 const COOKIE_PREFIX = 'tskeeper-console-'
 /** How long a sign-in token for another member is valid. Browsers use it at once, but the members' clocks may differ. */
 const PASS_MS_MAX = 60_000
+const OUTDATED_PASS = "The link has expired, or the members' clocks differ by more than a minute. Enter the password."
 /** A cookie in use is signed again at this age. */
 const RENEWAL_MS = 60_000
 /** Ends the value of a `Secure` cookie. A renewal cannot tell the scheme otherwise, because a GET request has no `Origin`. */
@@ -68,8 +69,8 @@ export class SignIn {
   }
 
   /** Returns null unless the text is a valid sign-in token from another member. */
-  private async readPass(request: HttpRequest, text: string): Promise<SignedToken | null> {
-    const pass = (await this.signer?.read('pass', text, PASS_MS_MAX)) ?? null
+  private async readPass(request: HttpRequest, text: string, ageMsMax = PASS_MS_MAX): Promise<SignedToken | null> {
+    const pass = (await this.signer?.read('pass', text, ageMsMax)) ?? null
     // Browsers send host names in lower case.
     const isForThisHost = pass !== null && pass.subject.toLowerCase() === request.header('host')?.toLowerCase()
     return isForThisHost && !(await this.isRevoked(pass)) ? pass : null
@@ -105,13 +106,14 @@ export class SignIn {
   async signIn(request: HttpRequest, password: string): Promise<{ consoleSession: ConsoleSession; cookie: string }> {
     const { remoteAddress } = request
     const pass = await this.readPass(request, password)
+    const isPassOutdated = pass === null && (await this.readPass(request, password, Number.POSITIVE_INFINITY)) !== null
     // No `await` from here to `record`, or parallel guesses would all pass this check.
     const wait = this.passwordThrottle.refusalOf(remoteAddress)
     if (wait !== null) throw new Refused('too many attempts', wait)
     if (pass === null && !isSameSecret(password, this.deps.password)) {
       this.passwordThrottle.record(remoteAddress)
       this.deps.logger.warn(`A wrong password for the console came from ${remoteAddress}`)
-      throw new Refused('wrong password', 'This is not the password.')
+      throw new Refused('wrong password', isPassOutdated ? OUTDATED_PASS : 'This is not the password.')
     }
     this.passwordThrottle.forget(remoteAddress)
     const consoleSession = await this.replaceSession(request, pass)
