@@ -3,6 +3,7 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { useQuery } from '../api/use-query.ts'
 import { ErrorMessage } from '../layout/error-message.tsx'
+import { isSettingFound } from './setting-search.ts'
 
 const REFRESH_MS = 10_000
 
@@ -12,8 +13,7 @@ export function ConfigurationPage(): JSX.Element {
   if (error !== null) return <ErrorMessage error={error} />
   if (reply === null) return <p class="waiting">Loading…</p>
   const { file, settings, ignored, membership, facts } = reply
-  const wanted = filter.toLowerCase()
-  const found = settings.filter(({ key, doc }) => `${key} ${doc}`.toLowerCase().includes(wanted))
+  const found = settings.filter((setting) => isSettingFound(setting, filter))
   return (
     <>
       <header class="page-head">

@@ -1,6 +1,6 @@
 import { formatMembership } from '@tskeeper/core'
 import type { ConfigEntry } from '../../config/config-entry.ts'
-import { configEntryByKey, entryOfFileKey } from '../../config/config-table.ts'
+import { configEntryByKey, entryOfFileKey, fileNames, propertyNames } from '../../config/config-table.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { ServerView } from '../../status/server-view.ts'
 import type { ConfigurationReply, SettingView } from './api.ts'
@@ -24,7 +24,8 @@ function settingsOf(config: ServerConfig, view: ServerView): SettingView[] {
     const value = key in derived ? (derived[key]?.toString() ?? null) : parsed
     const text = value === null ? entry.defaultNote && plainText(entry.defaultNote) : withUnit(value, entry, config.tickTimeMs)
     const written = given?.toLowerCase() === value?.toLowerCase() ? null : given
-    return [{ key, value: text, written, isSet: given !== null, doc: plainText(entry.doc) }]
+    const names = [...new Set([key, ...fileNames(entry), ...propertyNames(entry)])]
+    return [{ key, names, value: text, written, isSet: given !== null, doc: plainText(entry.doc) }]
   })
 }
 

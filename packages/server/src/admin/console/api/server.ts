@@ -19,6 +19,8 @@ export interface ConfigurationReply {
 
 export interface SettingView {
   readonly key: string
+  /** All names of the setting, in the file and as a system property. */
+  readonly names: readonly string[]
   /** The value in effect, with its unit; null if there is none. Secrets are masked. */
   readonly value: string | null
   /** The configured text, if it differs from the value. */
