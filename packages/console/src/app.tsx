@@ -66,6 +66,8 @@ function Console({ visit, notice, onVisitChanged, onConnected, onSignOut }: Cons
 }
 
 function Page({ route, live, visit }: { readonly route: Route; readonly live: LiveMetrics; readonly visit: VisitReply }): JSX.Element {
+  // As a key, it discards what was loaded when the users change, because ACLs may then allow other nodes.
+  const users = JSON.stringify([visit.identities, visit.usersVersion])
   switch (route.page) {
     case 'overview':
       return <OverviewPage live={live} editing={visit.editing} />
@@ -73,12 +75,11 @@ function Page({ route, live, visit }: { readonly route: Route; readonly live: Li
     case 'history':
     case 'changes':
     case 'search':
-      // The key discards the loaded tree when the identities change, because ACLs may then allow other nodes.
-      return <TreePage key={JSON.stringify(visit.identities)} route={route} editing={visit.editing} />
+      return <TreePage key={users} route={route} editing={visit.editing} />
     case 'sessions':
       return route.id === null ? <SessionsPage /> : <SessionPage key={route.id} id={route.id} />
     case 'top':
-      return <TopPage key={JSON.stringify(visit.identities)} />
+      return <TopPage key={users} />
     case 'timeline':
       return <TimelinePage live={live} />
     case 'log':

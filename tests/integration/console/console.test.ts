@@ -185,6 +185,7 @@ test('the tree is read anonymously, or as the users whose credentials the operat
   await visitor.post('identity', { user: 'ops', password: 'wrong' })
   expect((await read('node')).error).toBe('not allowed')
   await visitor.post('identity', { user: 'ops', password: 'secret' })
+  expect(await visitor.read('visit')).toMatchObject({ identities: [{ scheme: 'digest', user: 'ops' }], usersVersion: 2 })
   expect(Buffer.from((await read('node')).data ?? '', 'base64').toString()).toBe('gold')
   expect((await session()).ephemerals).toEqual({ total: 1, paths: ['/vault/key'], hiddenCount: 0 })
 

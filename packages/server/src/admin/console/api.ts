@@ -30,6 +30,8 @@ export interface VisitReply {
   readonly signInId: string
   /** When the operator last removed the users; 0 if not since the server started. */
   readonly usersRemovedMs: number
+  /** Changes with the users and their passwords. `identities` does not show a new password. */
+  readonly usersVersion: number
   /** The identities used to read the tree, in addition to `world:anyone`. */
   readonly identities: readonly IdentityView[]
   /** `skipACL=yes`: everybody may read everything. */

@@ -26,6 +26,8 @@ export interface ConsoleSession {
   credentials: readonly string[]
   /** When the operator last removed the identities, in wall-clock time; 0 if never. */
   usersRemovedMs: number
+  /** Counts the changes of the users and their passwords. */
+  usersVersion: number
   lastSeenMs: number
   /** The API calls in progress. `isPersonal` is set if a call's response depends on the session's `identities`. */
   readonly calls: Set<{ readonly isPersonal: boolean; readonly stop: () => void }>
@@ -51,6 +53,7 @@ export class ConsoleSessions {
       identities: [],
       credentials: [],
       usersRemovedMs: 0,
+      usersVersion: 0,
       lastSeenMs,
       calls: new Set(),
     }
@@ -66,8 +69,8 @@ export class ConsoleSessions {
     if (old !== null) this.end(old)
     const session = this.add(signInId ?? old?.signInId)
     if (old?.signInId !== session.signInId) return session
-    const { identities, credentials, usersRemovedMs } = old
-    return Object.assign(session, { identities, credentials, usersRemovedMs })
+    const { identities, credentials, usersRemovedMs, usersVersion } = old
+    return Object.assign(session, { identities, credentials, usersRemovedMs, usersVersion })
   }
 
   /** Looks up a session by the id in its cookie and renews it. Returns null if it is unknown or expired. */

@@ -1,6 +1,6 @@
 // The API calls for the operator's session: its identities, and sign-in tokens for other members' consoles.
 
-import { addIdentity, hasScheme, whoAmI } from '@tskeeper/core'
+import { addIdentity, hasScheme, type Identity, whoAmI } from '@tskeeper/core'
 import { SERVER_VERSION } from '../../config/version.ts'
 import type { PassReply, VisitReply } from './api.ts'
 import { type ApiCall, type ApiHandlers, type ConsoleDeps, jsonHandler } from './api-call.ts'
@@ -29,10 +29,8 @@ export function operatorSessionHandlers(deps: OperatorSessionDeps): ApiHandlers 
     ),
     'POST identity': jsonHandler((call) => addUser(deps, call)),
     'POST forget-identities': jsonHandler(({ consoleSession }) => {
-      consoleSession.identities = []
-      consoleSession.credentials = []
+      setUsers(consoleSession, [], [])
       consoleSession.usersRemovedMs = deps.runtime.clock.nowMs()
-      for (const call of consoleSession.calls) if (call.isPersonal) call.stop()
       return describeOperatorSession(deps, consoleSession)
     }),
   }
@@ -46,6 +44,7 @@ export function describeOperatorSession(deps: OperatorSessionDeps, consoleSessio
     serverId: view.ensemble?.serverId ?? null,
     signInId: consoleSession.signInId,
     usersRemovedMs: consoleSession.usersRemovedMs,
+    usersVersion: consoleSession.usersVersion,
     identities: whoAmI(consoleSession.identities, authentication.schemes).map(({ authScheme, user }) => ({
       scheme: authScheme ?? '',
       user: user ?? '',
@@ -74,10 +73,21 @@ function addUser(deps: OperatorSessionDeps, call: ApiCall): VisitReply {
   if (isSaslRefused && authentication.mandatory.schemes.join() === 'sasl')
     throw new Refused('wrong password', 'The server knows no user with this name and password.')
   if (added.length === 0) throw new Refused('bad request', 'This server does not know the scheme digest.')
-  const identities = [...consoleSession.identities]
-  for (const identity of added) addIdentity(identities, identity)
+  // A user has one password, so the new one replaces a mistyped one.
+  const all = [...consoleSession.credentials.filter((each) => !each.startsWith(`${user}:`)), credentials]
+  const identities: Identity[] = []
+  for (const identity of all.flatMap((each) => (each === credentials ? added : accessControl.logInOperator(each, remoteAddress))))
+    addIdentity(identities, identity)
   if (identities.length > IDENTITIES_MAX) throw new Refused('bad request', 'Too many users: remove the current ones first.')
-  consoleSession.identities = identities
-  consoleSession.credentials = [...new Set([...consoleSession.credentials, credentials])]
+  setUsers(consoleSession, all, identities)
   return describeOperatorSession(deps, consoleSession)
+}
+
+/** Also stops the calls that may still read with a password that is gone. */
+function setUsers(consoleSession: ConsoleSession, credentials: readonly string[], identities: readonly Identity[]): void {
+  const isAnyRemoved = credentials.length === 0 || consoleSession.credentials.some((each) => !credentials.includes(each))
+  consoleSession.credentials = credentials
+  consoleSession.identities = identities
+  consoleSession.usersVersion++
+  if (isAnyRemoved) for (const call of consoleSession.calls) if (call.isPersonal) call.stop()
 }
