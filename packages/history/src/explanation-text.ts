@@ -22,9 +22,17 @@ const MARK = '\0'
 const timeText = (timeMs: number): string => `${MARK}t${timeMs}${MARK}`
 const durationText = (durationMs: number): string => `${MARK}d${durationMs}${MARK}`
 
+/** The words for a node's existence: now, or at an earlier time that the reader has asked about. */
+const TENSES = {
+  present: { exists: 'exists', missing: (name: string) => `There is no ${name}.` },
+  past: { exists: 'existed then', missing: (name: string) => `There was no ${name} then.` },
+}
+
+type Tense = (typeof TENSES)[keyof typeof TENSES]
+
 /** Formats an explanation as text and time fragments. Each sentence ends with a line break. */
-export function storyPieces(explanation: NodeExplanation): StoryPiece[] {
-  return markedText(explanation)
+export function storyPieces(explanation: NodeExplanation, tense: 'present' | 'past' = 'present'): StoryPiece[] {
+  return markedText(explanation, TENSES[tense])
     .split(MARK)
     .map((piece, index) => {
       if (index % 2 === 0) return piece
@@ -33,14 +41,14 @@ export function storyPieces(explanation: NodeExplanation): StoryPiece[] {
     })
 }
 
-function markedText(explanation: NodeExplanation): string {
+function markedText(explanation: NodeExplanation, tense: Tense): string {
   const { last, path, created, set, origin, reach, isPartlyHidden = false, hasEarlierGap = false } = explanation
   const name = shownText(path)
   if (explanation.areAclsUnknown === true)
     return `These logs cannot tell you what ${name} was then: they lack later transactions, which may have changed who may read it. Ask another member, or as the super user.\n`
   const sentences: string[] = []
-  if (explanation.isContradicted === true) sentences.push(...contradiction(explanation, name))
-  else if (last === null) sentences.push(...withoutChanges(explanation, name))
+  if (explanation.isContradicted === true) sentences.push(...contradiction(explanation, name, tense))
+  else if (last === null) sentences.push(...withoutChanges(explanation, name, tense))
   else if (last.deed.type === 'deleted') {
     sentences.push(deletion(explanation, last, name))
     const before = set ?? created
@@ -49,8 +57,8 @@ function markedText(explanation: NodeExplanation): string {
         `${before.deed.data === null ? 'It had no data' : `Its data were ${shownData(before.deed.data)}`}, ${before === set ? 'set' : 'created'} at ${timeText(before.timeMs)}.`,
       )
   } else {
-    sentences.push(`${name} exists: ${lastMutation(last)} at ${timeText(last.timeMs)} ${by(explanation, last)}.`)
-    if (created !== null && created.deed.type === 'created' && created.deed.kind === 'ephemeral')
+    sentences.push(`${name} ${tense.exists}: ${lastMutation(last)} at ${timeText(last.timeMs)} ${by(explanation, last)}.`)
+    if (tense === TENSES.present && created?.deed.type === 'created' && created.deed.kind === 'ephemeral')
       sentences.push(`It will be deleted when its session ${hexText(created.sessionId)} ends.`)
   }
   if (explanation.earlierDeletion) sentences.push(earlierDeletionText(explanation.earlierDeletion))
@@ -75,21 +83,21 @@ function markedText(explanation: NodeExplanation): string {
   return `${sentences.join('\n')}\n`
 }
 
-function withoutChanges({ origin, replaced, reach }: NodeExplanation, name: string): string[] {
+function withoutChanges({ origin, replaced, reach }: NodeExplanation, name: string, tense: Tense): string[] {
   const begin = reach === null ? 'The logs are empty' : `The logs, which begin at ${timeText(reach.timeMs)}, have no change of it`
   // Zxid 0 marks a reserved node that was never written.
-  if (origin?.changed?.zxid === 0) return [`${name} exists: it is a built-in node.`, `${begin}.`]
+  if (origin?.changed?.zxid === 0) return [`${name} ${tense.exists}: it is a built-in node.`, `${begin}.`]
   if (origin !== null) {
     const restored = replaced && `A restored backup replaced all data. What was before: ${placeText(replaced)}`
-    return [existence(origin, name), `${begin}, so its author is unknown.`, ...(restored === null ? [] : [restored])]
+    return [existence(origin, name, tense), `${begin}, so its author is unknown.`, ...(restored === null ? [] : [restored])]
   }
-  return [`There is no ${name}. ${begin}.`, ...(replaced === null ? [] : [restoreText(replaced)])]
+  return [`${tense.missing(name)} ${begin}.`, ...(replaced === null ? [] : [restoreText(replaced)])]
 }
 
-function existence({ created, changed }: NodeOrigin, name: string): string {
+function existence({ created, changed }: NodeOrigin, name: string, tense: Tense): string {
   const data = changed === null ? '' : `, and its data were set last at ${timeText(changed.timeMs)}: ${shownData(changed.data)}`
   const birth = created.zxid === 0 ? 'it is a built-in node' : `created at ${timeText(created.timeMs)}`
-  return `${name} exists: ${birth}${data}.`
+  return `${name} ${tense.exists}: ${birth}${data}.`
 }
 
 function restoreText(replaced: ReplacedHistory): string {
@@ -102,11 +110,11 @@ function restoreText(replaced: ReplacedHistory): string {
 }
 
 /** The text for a node whose state in a snapshot disagrees with the logs. */
-function contradiction(explanation: NodeExplanation, name: string): string[] {
+function contradiction(explanation: NodeExplanation, name: string, tense: Tense): string[] {
   const { origin, lastLogged: last = explanation.last } = explanation
   const logged = last === null ? '' : ` Its last logged change is from ${timeText(last.timeMs)} (${hexText(last.zxid)}).`
   return [
-    origin === null ? `There is no ${name}.` : existence(origin, name),
+    origin === null ? tense.missing(name) : existence(origin, name, tense),
     `These logs cannot tell why: a backup was restored, or transactions are missing.${logged}`,
   ]
 }

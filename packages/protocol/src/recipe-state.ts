@@ -294,6 +294,17 @@ export class RecipeStateReader {
     )
   }
 
+  /** The failure of the job at `path`, with the path of its queue. Null if the node is no failed job. */
+  async failureAt(path: string): Promise<(JobFailure & { readonly queue: string }) | null> {
+    const suffix = `/${layouts.DEAD_LETTER_DIRECTORY}/${layouts.ENTRIES_DIRECTORY}`
+    const entry = parentPath(path).endsWith(suffix) ? layouts.parseEntryName(nameOf(path)) : null
+    // A real queue may be named `failed`. The names of its jobs show that they have not failed.
+    if (entry === null || layouts.nameBeforeFailure(entry) === null) return null
+    const queue = parentPath(path).slice(0, -suffix.length) || '/'
+    const failure = await this.failure(queue, entry)
+    return failure && { ...failure, queue }
+  }
+
   async pause(queue: string): Promise<PauseState> {
     const node = await this.source.node(childPath(queue, layouts.PAUSE_NODE))
     if (node === 'unreadable') return { isPaused: null, pausedAtMs: null }

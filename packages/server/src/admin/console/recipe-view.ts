@@ -55,12 +55,14 @@ export async function describeRecipe(
   }
   const jobs = list && queue && { state: list.state, after: list.after?.name ?? '', page: page ?? null }
   const service = recipe === null ? await describeService(path, names, source) : null
+  const failure = await reader.failureAt(path)
   await source.checkAgain()
   return {
     recipe,
     ...(jobs && { jobs }),
     ...(service && { service }),
     ...(isDeadLetters && { failedJobsOf: parentPath(path) }),
+    ...(failure && { failure }),
     nowMs,
     isPartlyHidden: source.isPartlyHidden,
     exceededChildren: source.isTooLarge ? NAMES_MAX : null,

@@ -1,6 +1,6 @@
 // The state of a recipe: a lock, an election, a semaphore, a partitioner, a queue or a service.
 
-import type { JobPage, LineState, PagedJob, QueueState, RecipeState } from '@tskeeper/protocol/recipe-state'
+import type { JobFailure, JobPage, LineState, PagedJob, QueueState, RecipeState } from '@tskeeper/protocol/recipe-state'
 
 export type { Contender, LineState, PartitionerState, QueueState } from '@tskeeper/protocol/recipe-state'
 
@@ -19,6 +19,8 @@ export interface RecipeReply {
   readonly service?: ServiceView
   /** Only if the node holds the failed jobs of a queue: the path of that queue. */
   readonly failedJobsOf?: string
+  /** Only if the node is a failed job. */
+  readonly failure?: JobFailure & { readonly queue: string }
   /** The server's time, because the browser's clock may differ. */
   readonly nowMs: number
   /** Whether a directory was left out because of its ACL. */

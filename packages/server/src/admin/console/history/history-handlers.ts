@@ -77,7 +77,8 @@ async function readExplanation(deps: ConsoleDeps, members: MemberQueryClient, ca
   )
   const { entries } = await gatherJournals(members, call, sessionIdsOf(story))
   // `entries` already includes this server's journal. Clear the journal data in the explanation, so that it does not appear twice.
-  const pieces = storyPieces(withJournal({ ...story, clients: [], troubles: [] }, entries))
+  const explanation = withJournal({ ...story, clients: [], troubles: [] }, entries)
+  const pieces = storyPieces(explanation, query.has('untilMs') || query.has('zxid') ? 'past' : 'present')
   return {
     pieces: isUnreached ? [...pieces, 'This may be incomplete: no member that answered has the logs up to that time.\n'] : pieces,
   }
