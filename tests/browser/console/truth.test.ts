@@ -59,6 +59,9 @@ test('the configuration has the values in effect, with units, and lists the igno
   await page.getByRole('region', { name: 'Ignored' }).getByText('maxCnxns=700').waitFor()
   expect(await page.content()).not.toContain('hush')
   await stage.checkWidths('configuration-mistakes')
+  await page.getByLabel('Find').fill('zookeeper.snapCount')
+  await page.locator('dt').getByText('syncLimit', { exact: true }).waitFor({ state: 'detached' })
+  expect(await valueOf('snapCount')).toBe(expected.snapCount)
 })
 
 test('the tree follows changes beside the selected node, and "More…" repeats no row', async () => {
@@ -102,6 +105,8 @@ test('failed jobs have pages with their reasons, Back returns to the page, and c
   const last = view.getByRole('row', { name: 'mail 59 bounce 59' })
   await last.getByRole('link').click()
   await view.waitFor({ state: 'detached' })
+  await page.getByRole('region', { name: 'Failed job' }).getByText('bounce 59').waitFor()
+  await stage.checkWidths('failed-job')
   await page.goBack()
   await last.waitFor()
   expect(await view.locator('tbody tr').count()).toBe(10)
@@ -110,6 +115,25 @@ test('failed jobs have pages with their reasons, Back returns to the page, and c
     options.map((option) => `tskeeper queue /app/mails ${option} --server 127.0.0.1:${ensemble.portsOf(1).client}`),
   )
   await stage.checkWidths('failed-jobs')
+})
+
+test('a rate, a timeout, a TTL and a quota are exact', async () => {
+  const { page, client, ensemble } = stage
+  await new FifoQueue(client, '/rated').setLimits({ rate: { count: 1000, windowMs: 1500 } })
+  await stage.open('#/tree/rated')
+  await page.getByText('1000 per 1500 ms').waitFor()
+
+  await using other = await connect(`127.0.0.1:${ensemble.portsOf(1).client}`, { sessionTimeoutMs: 90_500 })
+  await other.create('/owned', '', { mode: 'ephemeral' })
+  await stage.open('#/sessions')
+  await page.getByRole('row', { name: '90500 ms' }).getByRole('link').first().click()
+  await page.getByRole('definition').getByText('90500 ms').waitFor()
+
+  await client.create('/brief', '', { mode: 'ttl', ttlMs: 3_601_500 })
+  await client.create('/zookeeper/quota/brief/zookeeper_limits', 'count=-1,bytes=1500', { withParents: true })
+  await client.create('/zookeeper/quota/brief/zookeeper_stats', 'count=1,bytes=0')
+  await stage.open('#/tree/brief')
+  for (const text of ['3601500 ms', '0 of 1,500 bytes']) await page.getByText(text).waitFor()
 })
 
 test('a node above locks lists them', async () => {
@@ -194,6 +218,29 @@ test('a paused server is "not responding", and the timeline has one pause', asyn
   ).toHaveLength(1)
 })
 
+test('a paused leader comes before the election that it causes', async () => {
+  const { page, ensemble } = stage
+  const leader = await ensemble.whenServing()
+  await ensemble.process(leader).freeze()
+  const frozenMs = Date.now()
+  await ensemble.whenServing(ensemble.ids.filter((id) => id !== leader))
+  await until(() => Date.now() - frozenMs > 3000, 'the pause is long enough for the journal')
+  ensemble.process(leader).thaw()
+  await ensemble.whenServing()
+  await stage.open('#/timeline')
+  const { events } = await page.evaluate(async () => (await (await fetch('api/timeline?spanMs=3600000')).json()) as TimelineReply)
+  const pause = events.findIndex(
+    (event) => event.type === 'paused' && event.servers[0] === leader && (event.toMs ?? 0) > frozenMs + 3000,
+  )
+  // The newest event is the first.
+  const effects = events.slice(0, Math.max(pause, 0)).filter(({ type }) => type === 'elected' || type === 'no leader')
+  const earlier = events
+    .slice(pause + 1)
+    .filter(({ type, timeMs }) => type !== 'paused' && type !== 'slow disk' && timeMs > frozenMs)
+  expect(effects.map(({ type }) => type)).toEqual(expect.arrayContaining(['elected', 'no leader']))
+  expect(earlier).toEqual([])
+})
+
 test('a killed follower that no member noticed has a range of time', async () => {
   const { page, ensemble } = stage
   const follower = (await ensemble.whenServing()) === 2 ? 3 : 2
@@ -212,7 +259,7 @@ test('a killed leader comes before the election, which does not reset the uptime
   const page = await stage.page.context().newPage()
   const uptimeSeconds = async (): Promise<number> => {
     const [, minutes = 0, seconds = 0] =
-      /up for (?:(\d+) min ?)?(?:(\d+) s)?/.exec(await page.getByText('up for').innerText()) ?? []
+      /up for (?:(\d+) min ?)?(?:([\d.]+) s)?/.exec(await page.getByText('up for').innerText()) ?? []
     return 60 * Number(minutes) + Number(seconds)
   }
   const leader = await ensemble.whenServing()

@@ -1,7 +1,14 @@
 // Parses and formats durations and moments: times and zxids. Times are in the local time zone unless they specify another.
 
 import type { Moment } from '@tskeeper/history/point-in-time'
-import { durationText, exactDurationText, readDuration, readTime, TimeError, timeText } from '@tskeeper/server/internal/offline/time-format'
+import {
+  durationText,
+  exactDurationText,
+  readDuration,
+  readTime,
+  TimeError,
+  timeText,
+} from '@tskeeper/server/internal/offline/time-format'
 import { CommandError } from '../command/command-error.ts'
 
 export { durationText, exactDurationText, timeText }

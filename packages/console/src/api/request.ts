@@ -4,11 +4,14 @@ import type { Refusal, RefusalCode } from '@tskeeper/server/internal/admin/conso
 export class RequestError extends Error {
   /** Null if the server did not respond. */
   readonly code: RefusalCode | null
+  /** Whether the server was unreachable or had no leader. A change may have been applied nevertheless. */
+  readonly isOutage: boolean
 
-  constructor(code: RefusalCode | null, message: string) {
+  constructor(code: RefusalCode | null, message: string, isOutage: boolean = code === 'not serving') {
     super(message)
     this.name = 'RequestError'
     this.code = code
+    this.isOutage = isOutage
   }
 
   /** Whether the failure says nothing about the requested data, so that the last reply is still the best knowledge. */
@@ -16,6 +19,9 @@ export class RequestError extends Error {
     return this.code === null || this.code === 'not serving' || this.code === 'busy'
   }
 }
+
+const NO_RESPONSE = 'The server is not responding.'
+const GATEWAY_STATUSES = [502, 503, 504]
 
 /** Called when the server reports that the user is signed out. */
 let onSignedOut = (): void => {}
@@ -52,10 +58,13 @@ async function send<Reply>(url: string, options: RequestInit, mayRepeat = url !=
   try {
     response = await fetch(url, options)
   } catch {
-    throw new RequestError(null, 'The server is not responding.')
+    throw new RequestError(null, NO_RESPONSE, true)
   }
   const reply = (await response.json().catch(() => null)) as Reply | Refusal | null
   if (response.ok && reply !== null) return reply as Reply
+  // The reply was cut off, or a reverse proxy has no answer from the server.
+  if (reply === null && (response.ok || GATEWAY_STATUSES.includes(response.status)))
+    throw new RequestError(null, NO_RESPONSE, true)
   const refusal = reply as Refusal | null
   // A sign-in, also in another tab, may have replaced the cookie while this request was under way.
   if (refusal?.error === 'signed out' && mayRepeat) return signingIn.then(() => send(url, options, false))

@@ -1,17 +1,20 @@
 import { useEffect, useState } from 'preact/hooks'
 import { apiGet, RequestError } from './request.ts'
+import { useRetry } from './use-retry.ts'
 
 export interface QueryState<Reply> {
   /** The last successful reply. It is kept while the next request is pending, and if that request fails. */
   readonly reply: Reply | null
+  /** Whether `reply` answers an earlier query. */
+  readonly isStale: boolean
   readonly error: RequestError | null
   readonly refresh: () => void
 }
 
 /**
- * Polls the server `intervalMs` after each reply while the page is visible. An interval of null sends one request. When the query
- * changes, the old reply is kept until the new one arrives; give the component a key to prevent that. With `since: 'request'` the
- * interval includes the time that the server takes.
+ * Polls the server `intervalMs` after each reply while the page is visible. An interval of null sends one request, and repeats it
+ * only after a transient error. When the query changes, the old reply is kept until the new one arrives; give the component a key to
+ * prevent that. With `since: 'request'` the interval includes the time that the server takes.
  */
 export function useQuery<Reply>(
   name: string,
@@ -19,7 +22,7 @@ export function useQuery<Reply>(
   intervalMs: number | null,
   since: 'reply' | 'request' = 'reply',
 ): QueryState<Reply> {
-  const [reply, setReply] = useState<Reply | null>(null)
+  const [last, setLast] = useState<{ readonly key: string; readonly reply: Reply } | null>(null)
   const [error, setError] = useState<RequestError | null>(null)
   const key = `${name} ${JSON.stringify(query)}`
   const [round, setRound] = useState(0)
@@ -35,18 +38,19 @@ export function useQuery<Reply>(
     }
     const poll = (): void => {
       const sentMs = performance.now()
-      apiGet<Reply>(name, query, signal)
-        .then(
-          (value) => {
-            if (signal.aborted) return
-            setReply(value)
-            setError(null)
-          },
-          (failure: unknown) => {
-            if (!signal.aborted && failure instanceof RequestError) setError(failure)
-          },
-        )
-        .finally(() => pollLater(since === 'request' ? performance.now() - sentMs : 0))
+      apiGet<Reply>(name, query, signal).then(
+        (value) => {
+          if (signal.aborted) return
+          setLast({ key, reply: value })
+          setError(null)
+          pollLater(since === 'request' ? performance.now() - sentMs : 0)
+        },
+        (failure: unknown) => {
+          if (signal.aborted || !(failure instanceof RequestError)) return
+          setError(failure)
+          if (!failure.isTransient) pollLater()
+        },
+      )
     }
     poll()
     return () => {
@@ -54,5 +58,7 @@ export function useQuery<Reply>(
       clearTimeout(timer)
     }
   }, [key, intervalMs, round])
-  return { reply, error, refresh: () => setRound((before) => before + 1) }
+  const refresh = (): void => setRound((before) => before + 1)
+  useRetry(error, refresh)
+  return { reply: last?.reply ?? null, isStale: last !== null && last.key !== key, error, refresh }
 }

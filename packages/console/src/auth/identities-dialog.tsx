@@ -3,6 +3,7 @@ import type { JSX } from 'preact'
 import { useRef, useState } from 'preact/hooks'
 import { useMutation } from '../api/use-mutation.ts'
 import { CredentialsForm, NO_CREDENTIALS } from '../layout/credentials-form.tsx'
+import { MutationProblem } from '../layout/mutation-problem.tsx'
 
 interface ReadersDialogProps {
   readonly visit: VisitReply
@@ -12,19 +13,23 @@ interface ReadersDialogProps {
 /** A button and a dialog to manage the identities that ACLs are checked against. */
 export function IdentitiesDialog({ visit, onChanged }: ReadersDialogProps): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null)
-  const { problem, send } = useMutation<VisitReply>()
+  const { problem, send, forget } = useMutation<VisitReply>()
   const [typed, setTyped] = useState<AddIdentityRequest>(NO_CREDENTIALS)
   const add = (): void =>
     send('identity', typed, (changed) => {
       setTyped(NO_CREDENTIALS)
       onChanged(changed)
     })
+  const reset = (): void => {
+    setTyped(NO_CREDENTIALS)
+    forget()
+  }
   return (
     <>
       <button type="button" onClick={() => dialog.current?.showModal()}>
         Reading as {readerText(visit)}
       </button>
-      <dialog ref={dialog} aria-labelledby="readers-title" onClose={() => setTyped(NO_CREDENTIALS)}>
+      <dialog ref={dialog} aria-labelledby="readers-title" onClose={reset}>
         <h2 id="readers-title">Read the tree as</h2>
         <ul class="plain">
           <li>
@@ -47,8 +52,8 @@ export function IdentitiesDialog({ visit, onChanged }: ReadersDialogProps): JSX.
             Add
           </button>
         </CredentialsForm>
-        {problem !== null && <p class="problem-box">{problem}</p>}
-        <p class="hint">Enter a digest user, or a SASL user from the server's JAAS file. A wrong digest password is accepted, but grants no access.</p>
+        <MutationProblem problem={problem} />
+        <p class="hint">Enter a digest user, or a SASL user from the server's JAAS file. A wrong digest password is accepted, but grants no access. To correct it, add the user again.</p>
         <p class="hint">
           {visit.serverId === null
             ? 'Removing the users, or signing out, discards their passwords and your unsaved edits.'
@@ -71,6 +76,7 @@ export function IdentitiesDialog({ visit, onChanged }: ReadersDialogProps): JSX.
 
 function readerText({ identities, isAclSkipped }: VisitReply): string {
   if (isAclSkipped || identities.some(({ scheme }) => scheme === 'super')) return 'administrator'
-  const names = identities.map(({ user }) => user)
+  // A SASL user also has a `digest` identity.
+  const names = [...new Set(identities.map(({ user }) => user))]
   return names.length === 0 ? 'anyone' : names.join(', ')
 }

@@ -2,6 +2,7 @@ import type { SignInRequest, VisitReply } from '@tskeeper/server/internal/admin/
 import type { ComponentChildren, JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { apiPost, RequestError } from '../api/request.ts'
+import { Button } from '../layout/button.tsx'
 
 interface SignInPageProps {
   /** The outcome of a sign-out, or of signing in with the token in the URL. */
@@ -41,9 +42,9 @@ export function SignInPage({ notice, onSignedIn }: SignInPageProps): JSX.Element
             {message}
           </p>
         )}
-        <button type="submit" class="main" disabled={isAsking}>
+        <Button class="main" isDisabled={isAsking}>
           Sign in
-        </button>
+        </Button>
         <p class="hint">
           The password is <code>console.password</code> in the server’s configuration. Without one, the server generates a token at each start and
           writes it to its log.

@@ -1,9 +1,11 @@
-import type { AclEntryRequest, AclEntryView, SetAclRequest } from '@tskeeper/server/internal/admin/console/api'
+import type { AclEntryRequest, AclEntryView, NodeReply, SetAclRequest } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useRef, useState } from 'preact/hooks'
 import { useMutation } from '../api/use-mutation.ts'
+import { Button } from '../layout/button.tsx'
 import { CredentialsForm, NO_CREDENTIALS } from '../layout/credentials-form.tsx'
-import { PERMISSIONS, identityText } from '../text/acl-text.ts'
+import { MutationProblem } from '../layout/mutation-problem.tsx'
+import { PERMISSIONS, aclText, identityText } from '../text/acl-text.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 
 interface AclFormProps {
@@ -12,7 +14,8 @@ interface AclFormProps {
   /** The `aversion` of `acl`. */
   readonly version: number
   readonly czxid: number
-  readonly onSaved: () => void
+  /** Reloads the node. */
+  readonly onChanged: () => void
   readonly onClose: () => void
 }
 
@@ -20,10 +23,11 @@ const ALL = PERMISSIONS.map(([letter]) => letter).join('')
 const EVERYBODY: AclEntryRequest = { scheme: 'world', id: 'anyone', permissions: 'r', password: null }
 
 /** Edits the ACL of a node, with one row for each entry. */
-export function AclForm({ path, acl, version, czxid, onSaved, onClose }: AclFormProps): JSX.Element {
-  const [entries, setEntries] = useState<readonly AclEntryRequest[]>(() => acl.map((entry) => ({ ...entry, password: null })))
+export function AclForm({ path, acl, version, czxid, onChanged, onClose }: AclFormProps): JSX.Element {
+  const current = acl.map((entry) => ({ ...entry, password: null }))
+  const [entries, setEntries] = useState<readonly AclEntryRequest[]>(current)
   // Polling continues while the dialog is open, so remember the node that the user started from.
-  const [seen] = useState({ version, czxid })
+  const [seen, setSeen] = useState({ version, czxid })
   const [typed, setTyped] = useState(NO_CREDENTIALS)
   const userForm = useRef<HTMLFormElement>(null)
   // A user who is typed in counts even without a click on "Add user".
@@ -33,16 +37,23 @@ export function AclForm({ path, acl, version, czxid, onSaved, onClose }: AclForm
     setEntries(wanted)
     setTyped(NO_CREDENTIALS)
   }
-  const { isSending, problem, send } = useMutation<unknown>()
+  const { isSending, problem, send, forget } = useMutation<unknown>(onChanged)
+  const reload = (): void => {
+    setEntries(current)
+    setSeen({ version, czxid })
+    forget()
+  }
   const replace = (index: number, entry: AclEntryRequest): void => setEntries(entries.map((each, at) => (at === index ? entry : each)))
   const save = (event: Event): void => {
     event.preventDefault()
     if (isTyping && userForm.current?.reportValidity() !== true) return
     const request: SetAclRequest = { path, acl: wanted, ...seen }
-    send('set-acl', request, () => {
-      onSaved()
+    const isApplied = (node: NodeReply | null): boolean => node?.stat.aversion === seen.version + 1 && aclText(node.acl) === aclText(wanted)
+    const done = (): void => {
+      onChanged()
       onClose()
-    })
+    }
+    send('set-acl', request, done, { path, isApplied, reply: {} })
   }
   return (
     <>
@@ -82,18 +93,20 @@ export function AclForm({ path, acl, version, czxid, onSaved, onClose }: AclForm
       {!wanted.some(({ permissions }) => permissions.includes('a')) && (
         <p class="problem-box">No entry has the admin permission. Only the super user could change this ACL again.</p>
       )}
-      {problem !== null && (
-        <p class="problem-box" role="alert">
-          {problem}
-        </p>
-      )}
+      <MutationProblem problem={problem}>
+        {(version !== seen.version || czxid !== seen.czxid) && (
+          <button type="button" onClick={reload}>
+            Start again from the new ACL
+          </button>
+        )}
+      </MutationProblem>
       <footer>
         <button type="button" onClick={onClose}>
           Cancel
         </button>
-        <button type="submit" form="acl" class="main" disabled={isSending || wanted.length === 0}>
+        <Button form="acl" class="main" isDisabled={isSending || wanted.length === 0}>
           Save
-        </button>
+        </Button>
       </footer>
     </>
   )

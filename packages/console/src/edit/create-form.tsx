@@ -1,7 +1,9 @@
 import type { CreateNodeReply, CreateNodeRequest } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { useMutation } from '../api/use-mutation.ts'
+import { hasData, useMutation } from '../api/use-mutation.ts'
+import { Button } from '../layout/button.tsx'
+import { MutationProblem } from '../layout/mutation-problem.tsx'
 import { routeHash } from '../route.ts'
 import { base64OfText } from '../text/node-data.ts'
 import { childPath } from '../tree/expanded-nodes.ts'
@@ -14,10 +16,12 @@ export function CreateForm({ parent, onClose }: { readonly parent: string; reado
   const create = (event: Event): void => {
     event.preventDefault()
     const request: CreateNodeRequest = { path: childPath(parent, name), data: base64OfText(data), isSequential }
-    send('create', request, ({ path }) => {
+    const show = ({ path }: CreateNodeReply): void => {
       onClose()
       location.hash = routeHash({ page: 'tree', path })
-    })
+    }
+    // Only the reply tells the name of a sequential node.
+    send('create', request, show, isSequential ? undefined : { ...hasData(request.path, request.data), reply: request })
   }
   return (
     <form onSubmit={create}>
@@ -40,19 +44,15 @@ export function CreateForm({ parent, onClose }: { readonly parent: string; reado
         <span>Data</span>
         <textarea rows={5} spellcheck={false} value={data} onInput={({ currentTarget }) => setData(currentTarget.value)} />
       </label>
-      {problem !== null && (
-        <p class="problem-box" role="alert">
-          {problem}
-        </p>
-      )}
+      <MutationProblem problem={problem} />
       <p class="hint">The node is persistent and gets the ACL of its parent.</p>
       <footer>
         <button type="button" onClick={onClose}>
           Cancel
         </button>
-        <button type="submit" class="main" disabled={isSending}>
+        <Button class="main" isDisabled={isSending}>
           Create
-        </button>
+        </Button>
       </footer>
     </form>
   )

@@ -1,7 +1,9 @@
 import type { SetDataRequest } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
-import { useMemo, useState } from 'preact/hooks'
+import { useLayoutEffect, useMemo, useState } from 'preact/hooks'
 import { useMutation } from '../api/use-mutation.ts'
+import { Button } from '../layout/button.tsx'
+import { MutationProblem } from '../layout/mutation-problem.tsx'
 import { DiffView } from '../text/diff-view.tsx'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { diffLines } from '../text/line-diff.ts'
@@ -16,24 +18,34 @@ interface DataEditorProps {
   readonly draft: Draft
   /** Null closes the editor. */
   readonly onDraft: (draft: Draft | null) => void
-  readonly onSaved: () => void
+  /** Reloads the node. */
+  readonly onChanged: () => void
 }
 
 /** Edits text data in three steps: type, review the diff, save. */
-export function DataEditor({ path, current, draft: { base, typed }, onDraft, onSaved }: DataEditorProps): JSX.Element {
+export function DataEditor({ path, current, draft, onDraft, onChanged }: DataEditorProps): JSX.Element {
   const { text, version, czxid } = current
+  const { base, typed, sent } = draft
   const onClose = (): void => onDraft(null)
   const [isReviewing, setReviewing] = useState(false)
-  const { isSending, problem, send } = useMutation<unknown>()
+  const { isSending, problem, send, forget } = useMutation<unknown>(onChanged)
   // A node that was deleted and created again can have the same version.
   const hasChangedMeanwhile = version !== base.version || czxid !== base.czxid || text !== base.text
+  const isSentApplied = hasChangedMeanwhile && czxid === base.czxid && text === sent
+  useLayoutEffect(() => {
+    if (!isSentApplied) return
+    forget()
+    // Keep what the user has typed since.
+    onDraft(fromEditorText(typed, base.text) === sent ? null : { base: current, typed })
+  }, [isSentApplied])
   const edited = useMemo(() => (isReviewing ? fromEditorText(typed, base.text) : base.text), [isReviewing, typed, base])
   const lines = useMemo(() => diffLines(base.text, edited), [base, edited])
   const jsonProblem = useMemo(() => jsonErrorIntroducedByEdit(base.text, edited), [base, edited])
   const save = (): void => {
     const request: SetDataRequest = { path, data: base64OfText(edited), version: base.version, czxid: base.czxid }
+    onDraft({ base, typed, sent: edited })
     send('set-data', request, () => {
-      onSaved()
+      onChanged()
       onClose()
     })
   }
@@ -44,11 +56,11 @@ export function DataEditor({ path, current, draft: { base, typed }, onDraft, onS
       ) : (
         <textarea
           aria-label="New data"
-          autofocus
+          data-takes-focus="true"
           spellcheck={false}
           rows={12}
           value={typed}
-          onInput={({ currentTarget }) => onDraft({ base, typed: currentTarget.value })}
+          onInput={({ currentTarget }) => onDraft({ ...draft, typed: currentTarget.value })}
         />
       )}
       {jsonProblem !== null && (
@@ -64,29 +76,27 @@ export function DataEditor({ path, current, draft: { base, typed }, onDraft, onS
             onClick={() => {
               onDraft({ base: current, typed })
               setReviewing(true)
+              forget()
             }}
           >
             Compare with the new data
           </button>
         </p>
       )}
-      {problem !== null && (
-        <p class="problem-box" role="alert">
-          {problem}
-        </p>
-      )}
+      {!hasChangedMeanwhile && <MutationProblem problem={problem} />}
       <footer>
-        <button type="button" onClick={isReviewing ? () => setReviewing(false) : onClose}>
+        {/* The key replaces the button, so that the focus returns to the text and a second Enter does not cancel the edit. */}
+        <button key={isReviewing} type="button" data-takes-focus={isReviewing} onClick={isReviewing ? () => setReviewing(false) : onClose}>
           {isReviewing ? 'Back' : 'Cancel'}
         </button>
         {isReviewing ? (
-          <button type="button" class="main" disabled={isSending || hasChangedMeanwhile || edited === base.text} onClick={save}>
+          <Button class="main" isDisabled={isSending || hasChangedMeanwhile || edited === base.text} onClick={save}>
             {jsonProblem === null ? 'Save' : 'Save invalid JSON'}
-          </button>
+          </Button>
         ) : (
-          <button type="button" class="main" onClick={() => setReviewing(true)}>
+          <Button class="main" isDisabled={false} onClick={() => setReviewing(true)}>
             Review
-          </button>
+          </Button>
         )}
       </footer>
     </div>

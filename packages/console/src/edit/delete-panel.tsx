@@ -1,56 +1,69 @@
 import type { DeleteNodeRequest, DeletionReply, StatView } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
-import { useEffect, useState } from 'preact/hooks'
-import { RequestError, apiGet } from '../api/request.ts'
+import { useState } from 'preact/hooks'
 import { useMutation } from '../api/use-mutation.ts'
+import { useQuery } from '../api/use-query.ts'
+import { Button } from '../layout/button.tsx'
+import { ErrorMessage } from '../layout/error-message.tsx'
+import { MutationProblem } from '../layout/mutation-problem.tsx'
 import { routeHash } from '../route.ts'
 import { pluralize } from '../text/quantities.ts'
 import { parentPath } from '../tree/expanded-nodes.ts'
 
 interface DeletePanelProps {
   readonly path: string
-  /** The version and czxid of the node as the user saw it. */
   readonly stat: Pick<StatView, 'version' | 'czxid'>
+  /** Reloads the node. */
+  readonly onChanged: () => void
   readonly onClose: () => void
 }
 
 /** Asks for confirmation, and shows how many nodes will be deleted. */
-export function DeletePanel({ path, stat, onClose }: DeletePanelProps): JSX.Element {
+export function DeletePanel({ path, stat, onChanged, onClose }: DeletePanelProps): JSX.Element {
   // Polling continues while the dialog is open, so remember the node that the user started from.
-  const [{ version, czxid }] = useState(stat)
-  const [forecast, setForecast] = useState<DeletionReply | null>(null)
-  const [refusal, setRefusal] = useState<string | null>(null)
-  const { isSending, problem, send } = useMutation<unknown>()
-  useEffect(() => {
-    apiGet<DeletionReply>('deletion', { path }).then(setForecast, (error: unknown) =>
-      setRefusal(error instanceof RequestError ? error.message : String(error)),
-    )
-    // Count again after a failure, which may mean that the number of nodes has changed.
-  }, [path, problem])
+  const [{ version, czxid }, setSeen] = useState(stat)
+  const hasChanged = stat.version !== version || stat.czxid !== czxid
+  const { reply: forecast, error, refresh } = useQuery<DeletionReply>('deletion', { path }, null)
+  const { isSending, problem, send, forget } = useMutation<unknown>(() => {
+    refresh()
+    onChanged()
+  })
+  const acceptChange = (): void => {
+    setSeen(stat)
+    forget()
+    refresh()
+  }
   const remove = (): void => {
     if (forecast === null) return
     const request: DeleteNodeRequest = { path, version, czxid, count: forecast.count }
-    send('delete', request, () => {
+    const done = (): void => {
       onClose()
       location.hash = routeHash({ page: 'tree', path: parentPath(path) })
-    })
+    }
+    send('delete', request, done, { path, isApplied: (node) => node === null, reply: {} })
   }
-  const message = refusal ?? problem
   return (
     <>
-      {forecast !== null && <p>{consequence(forecast)}</p>}
-      {message !== null && (
+      {forecast === null ? error === null && <p class="waiting">Counting the nodes…</p> : <p>{consequence(forecast)}</p>}
+      {hasChanged ? (
         <p class="problem-box" role="alert">
-          {message}
+          Somebody has changed this node since you opened the dialog. Cancel to look at it.{' '}
+          <button type="button" onClick={acceptChange}>
+            Continue anyway
+          </button>
         </p>
+      ) : error !== null && (problem === null || problem === 'unconfirmed') ? (
+        <ErrorMessage error={error} hint={error.isTransient ? 'Trying again…' : ''} />
+      ) : (
+        <MutationProblem problem={problem} />
       )}
       <footer>
         <button type="button" autofocus onClick={onClose}>
           Cancel
         </button>
-        <button type="button" class="danger" disabled={forecast === null || refusal !== null || isSending} onClick={remove}>
+        <Button class="danger" isDisabled={forecast === null || error !== null || hasChanged || isSending} onClick={remove}>
           {forecast === null || forecast.count === 1 ? 'Delete' : `Delete ${pluralize(forecast.count, 'node')}`}
-        </button>
+        </Button>
       </footer>
     </>
   )

@@ -18,6 +18,8 @@ export interface Draft {
   /** The data that the edit replaces. */
   readonly base: NodeText
   readonly typed: string
+  /** The data of the last attempt to save, which may have been applied although its reply was lost. */
+  readonly sent?: string
 }
 
 type Drafts = ReadonlyMap<string, Draft>

@@ -2,6 +2,7 @@ import type { StatView, VisitReply } from '@tskeeper/server/internal/admin/conso
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { apiGet, RequestError } from '../api/request.ts'
+import { useRetry } from '../api/use-retry.ts'
 import { CopyButton } from '../layout/copy-button.tsx'
 import { DialogButton } from '../layout/dialog-button.tsx'
 import { EscapedText } from '../text/escaped-text.tsx'
@@ -15,18 +16,29 @@ interface NodeActionsProps {
   readonly editing: VisitReply['editing']
   readonly isWatched: boolean
   readonly onWatch: () => void
+  /** Reloads the node. */
+  readonly onChanged: () => void
 }
 
 /** The buttons to copy the path, export, watch, add a child and delete. */
-export function NodeActions({ path, stat, isEphemeral, editing, isWatched, onWatch }: NodeActionsProps): JSX.Element {
-  const [refusal, setRefusal] = useState<{ readonly path: string; readonly message: string } | null>(null)
+export function NodeActions({ path, stat, isEphemeral, editing, isWatched, onWatch, onChanged }: NodeActionsProps): JSX.Element {
+  const [refusal, setRefusal] = useState<RequestError | null>(null)
+  const checkExport = async (): Promise<boolean> => {
+    try {
+      await apiGet('export', { path, check: 1 })
+      setRefusal(null)
+      return true
+    } catch (error) {
+      if (!(error instanceof RequestError)) throw error
+      setRefusal(error)
+      return false
+    }
+  }
+  useRetry(refusal, () => void checkExport())
   // Ask first, because a browser does not show why a download was refused.
-  const exportSubtree = (): void => {
+  const exportSubtree = async (): Promise<void> => {
     setRefusal(null)
-    apiGet('export', { path, check: 1 }).then(
-      () => Object.assign(document.createElement('a'), { href: `api/export?${new URLSearchParams({ path })}`, download: '' }).click(),
-      (error: unknown) => setRefusal({ path, message: error instanceof RequestError ? error.message : String(error) }),
-    )
+    if (await checkExport()) Object.assign(document.createElement('a'), { href: `api/export?${new URLSearchParams({ path })}`, download: '' }).click()
   }
   const name = (
     <code>
@@ -36,7 +48,7 @@ export function NodeActions({ path, stat, isEphemeral, editing, isWatched, onWat
   return (
     <div class="node-actions" role="group" aria-label="Actions">
       <CopyButton label="Copy path" text={path} />
-      <button type="button" onClick={exportSubtree} title="Download this subtree with its ACLs, in the format of the shell’s import command">
+      <button type="button" onClick={() => void exportSubtree()} title="Download this subtree with its ACLs, in the format of the shell’s import command">
         Export
       </button>
       <button type="button" aria-pressed={isWatched} onClick={onWatch}>
@@ -49,10 +61,10 @@ export function NodeActions({ path, stat, isEphemeral, editing, isWatched, onWat
       )}
       {editing === 'on' && path !== '/' && (
         <DialogButton label="Delete" title={<>Delete {name}?</>}>
-          {(close) => <DeletePanel path={path} stat={stat} onClose={close} />}
+          {(close) => <DeletePanel path={path} stat={stat} onChanged={onChanged} onClose={close} />}
         </DialogButton>
       )}
-      {refusal?.path === path && (
+      {refusal !== null && (
         <p class="problem-box" role="alert">
           <EscapedText text={refusal.message} />
         </p>

@@ -1,7 +1,6 @@
 import type { FoundNode, SearchReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
-import { useEffect, useState } from 'preact/hooks'
-import { RequestError, apiGet } from '../api/request.ts'
+import { useQuery } from '../api/use-query.ts'
 import { ErrorMessage } from '../layout/error-message.tsx'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
@@ -9,18 +8,10 @@ import { pluralize, countText } from '../text/quantities.ts'
 
 /** Searches the whole tree for a text. Leaving the page cancels the search on the server. */
 export function SearchResults({ text }: { readonly text: string }): JSX.Element {
-  const [reply, setReply] = useState<SearchReply | null>(null)
-  const [error, setError] = useState<RequestError | null>(null)
-  useEffect(() => {
-    const search = new AbortController()
-    apiGet<SearchReply>('search', { text }, search.signal).then(setReply, (failure: unknown) => {
-      if (!search.signal.aborted && failure instanceof RequestError) setError(failure)
-    })
-    return () => search.abort()
-  }, [text])
+  const { reply, error } = useQuery<SearchReply>('search', { text }, null)
   return (
     <section class="search-results" aria-live="polite">
-      <h1>
+      <h1 tabIndex={-1} data-takes-focus="true">
         Nodes with “<EscapedText text={text} />”
       </h1>
       {error !== null && <ErrorMessage error={error} />}

@@ -37,11 +37,11 @@ export function NodeHistory({ path, editing, onRestored }: NodeHistoryProps): JS
     try {
       setUntil(untilOf(typed))
       setProblem(null)
+      history.restart()
     } catch (error) {
       if (!(error instanceof TimeError)) throw error
       setProblem(`Invalid time “${typed}”: ${error.message}.`)
     }
-    history.refresh()
   }
   const showRestored = (): void => {
     setTyped('')
@@ -49,7 +49,7 @@ export function NodeHistory({ path, editing, onRestored }: NodeHistoryProps): JS
     setProblem(null)
     setPicked({})
     onRestored()
-    history.refresh()
+    history.restart()
   }
   const changes = history.reply?.changes ?? []
   const versions = changes.filter(isNodeDataVersion)
@@ -57,7 +57,7 @@ export function NodeHistory({ path, editing, onRestored }: NodeHistoryProps): JS
   const from = picked.from ?? versions[versions.findIndex((each) => to !== undefined && changeKeyOf(each) === changeKeyOf(to)) + 1] ?? to
   return (
     <>
-      {history.reply !== null && <Explanation key={changes[0]?.zxid} query={queryOf(path, until)} />}
+      {history.reply !== null && <Explanation query={queryOf(path, until)} />}
       <section class="panel versions">
         <header class="panel-head">
           <h2>{history.reply === null ? 'Changes' : `${pluralize(changes.length, 'change')}${history.reply.next === null ? '' : ', and older ones'}`}</h2>

@@ -1,9 +1,11 @@
 import type { RestorationReply, RestoreRequest } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useMemo } from 'preact/hooks'
-import { useMutation } from '../api/use-mutation.ts'
+import { hasData, useMutation } from '../api/use-mutation.ts'
 import { useQuery } from '../api/use-query.ts'
+import { Button } from '../layout/button.tsx'
 import { ErrorMessage } from '../layout/error-message.tsx'
+import { MutationProblem } from '../layout/mutation-problem.tsx'
 import { aclText } from '../text/acl-text.ts'
 import { DiffView } from '../text/diff-view.tsx'
 import { EscapedText } from '../text/escaped-text.tsx'
@@ -24,10 +26,11 @@ export function RestorePanel({ version: { path, zxid, part }, onRestored, onClos
   const hasNewReaders = reply?.hasNewReaders === true && !isSame
   const restore = (): void => {
     const request: RestoreRequest = { path, zxid, part, mzxid: reply?.present?.mzxid ?? null, acceptsNewReaders: hasNewReaders }
-    send('restore', request, () => {
+    const done = (): void => {
       onClose()
       onRestored()
-    })
+    }
+    send('restore', request, done, { ...hasData(path, reply?.data ?? null), reply: {} })
   }
   const refreshPreview = (): void => {
     forget()
@@ -55,21 +58,18 @@ export function RestorePanel({ version: { path, zxid, part }, onRestored, onClos
           {lines.length > 0 && <DiffView lines={lines} />}
         </>
       )}
-      {problem !== null && (
-        <p class="problem-box" role="alert">
-          {problem}{' '}
-          <button type="button" onClick={refreshPreview}>
-            Reload
-          </button>
-        </p>
-      )}
+      <MutationProblem problem={problem}>
+        <button type="button" onClick={refreshPreview}>
+          Reload
+        </button>
+      </MutationProblem>
       <footer>
         <button type="button" onClick={onClose}>
           Cancel
         </button>
-        <button type="button" class="main" disabled={reply === null || error !== null || isSending || isSame} onClick={restore}>
+        <Button class="main" isDisabled={reply === null || error !== null || isSending || isSame} onClick={restore}>
           Restore this version
-        </button>
+        </Button>
       </footer>
     </>
   )

@@ -25,7 +25,7 @@ export function SubtreeChanges({ path }: { readonly path: string }): JSX.Element
   const [isLive, setLive] = useState(true)
   const [isStale, setStale] = useState(false)
   const feed = useSubtreeFeed(isLive ? path : null, () => setStale(true))
-  const isDue = isLive && !history.isReading && (isStale || history.error?.code === 'busy')
+  const isDue = isLive && !history.isReading && isStale
   useEffect(() => {
     if (!isDue) return
     const refresh = (): void => {

@@ -1,6 +1,7 @@
 import type { ChangePlace, HistoryReply } from '@tskeeper/server/internal/admin/console/api'
 import { useEffect, useState } from 'preact/hooks'
 import { apiGet, RequestError } from '../api/request.ts'
+import { useRetry } from '../api/use-retry.ts'
 
 export interface HistoryState {
   /** All pages loaded so far, joined. */
@@ -11,13 +12,15 @@ export interface HistoryState {
   readonly durationMs: number
   /** Reloads from the first page. */
   readonly refresh: () => void
+  /** Like `refresh`, but discards the changes at once, because they answer another query. */
+  readonly restart: () => void
   readonly readOlder: () => void
 }
 
-/** Loads the changes of a node or subtree, one page at a time. A changed `query` takes effect at the next `refresh`. */
+/** Loads the changes of a node or subtree, one page at a time. A changed `query` takes effect at the next `refresh` or `restart`. */
 export function useHistory(query: Readonly<Record<string, string | number>>): HistoryState {
   const [wanted, setWanted] = useState<{ readonly start: ChangePlace | null }>({ start: null })
-  const [state, setState] = useState<Omit<HistoryState, 'refresh' | 'readOlder'>>({
+  const [state, setState] = useState<Omit<HistoryState, 'refresh' | 'restart' | 'readOlder'>>({
     reply: null,
     error: null,
     isReading: true,
@@ -40,7 +43,12 @@ export function useHistory(query: Readonly<Record<string, string | number>>): Hi
     setWanted({ start })
     setState((before) => ({ ...before, isReading: true }))
   }
-  return { ...state, refresh: () => want(null), readOlder: () => want(state.reply?.next ?? null) }
+  const restart = (): void => {
+    want(null)
+    setState((before) => ({ ...before, reply: null, error: null }))
+  }
+  useRetry(state.isReading ? null : state.error, () => want(wanted.start))
+  return { ...state, refresh: () => want(null), restart, readOlder: () => want(state.reply?.next ?? null) }
 }
 
 function joined(newer: HistoryReply, older: HistoryReply): HistoryReply {

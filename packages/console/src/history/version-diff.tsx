@@ -2,6 +2,7 @@ import type { VersionReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { RequestError, apiGet } from '../api/request.ts'
+import { useRetry } from '../api/use-retry.ts'
 import { ErrorMessage } from '../layout/error-message.tsx'
 import { DiffView } from '../text/diff-view.tsx'
 import type { DiffLine } from '../text/line-diff.ts'
@@ -13,16 +14,18 @@ import { diffData, changeKeyOf, type NodeDataVersion, versionName } from './vers
 export function VersionDiff({ from, to }: { readonly from: NodeDataVersion; readonly to: NodeDataVersion }): JSX.Element {
   const [outcome, setOutcome] = useState<readonly DiffLine[] | RequestError | null>(null)
   const isOne = changeKeyOf(from) === changeKeyOf(to)
+  const [round, setRound] = useState(0)
+  useRetry(outcome instanceof RequestError ? outcome : null, () => setRound(round + 1))
+  useEffect(() => setOutcome(null), [changeKeyOf(from), changeKeyOf(to)])
   useEffect(() => {
     const leaving = new AbortController()
     const { signal } = leaving
-    setOutcome(null)
     Promise.all([isOne ? null : completeData(from, signal), completeData(to, signal)]).then(
       ([before, after]) => signal.aborted || setOutcome(isOne ? diffData(before, after) : diffVersions(before, after)),
       (error: unknown) => signal.aborted || setOutcome(error instanceof RequestError ? error : null),
     )
     return () => leaving.abort()
-  }, [changeKeyOf(from), changeKeyOf(to)])
+  }, [changeKeyOf(from), changeKeyOf(to), round])
   return (
     <section class="panel comparison">
       <header class="panel-head">

@@ -1,5 +1,5 @@
 import type { ComponentChildren, JSX } from 'preact'
-import { useEffect, useId, useRef, useState } from 'preact/hooks'
+import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
 
 interface DialogButtonProps {
   /** The text of the button. */
@@ -44,10 +44,10 @@ interface OpenDialogProps {
 function OpenDialog({ title, isWide, onClose, children }: OpenDialogProps): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null)
   const titleId = useId()
-  useEffect(() => {
+  useLayoutEffect(() => {
     const { current } = dialog
     current?.showModal()
-    // Closing the dialog returns the focus to the button.
+    // Closing the dialog returns the focus to the button, but only while the dialog is still in the document.
     return () => current?.close()
   }, [])
   return (

@@ -1,7 +1,9 @@
 import type { MoveLeaderRequest } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useMutation } from '../api/use-mutation.ts'
+import { Button } from '../layout/button.tsx'
 import { DialogButton } from '../layout/dialog-button.tsx'
+import { MutationProblem } from '../layout/mutation-problem.tsx'
 
 /** The button that makes a follower the leader, after a confirmation. */
 export function LeaderTransferButton({ id, isOffered }: { readonly id: number; readonly isOffered: boolean }): JSX.Element {
@@ -18,18 +20,14 @@ function Confirmation({ id, onClose }: { readonly id: number; readonly onClose: 
   return (
     <>
       <p>The leader finishes the writes in progress, and then transfers leadership. New writes wait until server {id} leads.</p>
-      {problem !== null && (
-        <p class="problem-box" role="alert">
-          {problem}
-        </p>
-      )}
+      <MutationProblem problem={problem} />
       <footer>
         <button type="button" autofocus onClick={onClose}>
           Cancel
         </button>
-        <button type="button" class="main" disabled={isSending} onClick={() => send('move-leader', request, onClose)}>
+        <Button class="main" isDisabled={isSending} onClick={() => send('move-leader', request, onClose)}>
           Make leader
-        </button>
+        </Button>
       </footer>
     </>
   )

@@ -46,7 +46,12 @@ export function bytesText(bytes: number): string {
 /** `now`, `3 min ago`. */
 export function agoText(thenMs: number, nowMs: number): string {
   const seconds = Math.floor((nowMs - thenMs) / 1000)
-  return seconds < 2 ? 'now' : `${durationText(seconds * 1000).split(' ').slice(0, 2).join(' ')} ago`
+  return seconds < 2
+    ? 'now'
+    : `${durationText(seconds * 1000)
+        .split(' ')
+        .slice(0, 2)
+        .join(' ')} ago`
 }
 
 /** Formats a time in the browser's time zone: `2026-11-20 18:06:00+01:00`. */

@@ -1,6 +1,6 @@
 import type { EnsembleEvent, TimelineReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
-import { useState } from 'preact/hooks'
+import { useEffect, useRef, useState } from 'preact/hooks'
 import type { LiveMetrics } from '../api/use-live-metrics.ts'
 import { useQuery } from '../api/use-query.ts'
 import { ClientName } from '../history/client-name.tsx'
@@ -26,9 +26,15 @@ const OPEN_SESSIONS_MAX = 3
 /** Lists the events of the ensemble, newest first, with the sessions that expired because of them. */
 export function TimelinePage({ live }: { readonly live: LiveMetrics }): JSX.Element {
   const [spanMs, setSpanMs] = useState(24 * HOUR_MS)
-  // The server ignores `roles`. It is part of the query so that a change of role triggers an immediate refresh.
+  const { reply: last, isStale, error, refresh } = useQuery<TimelineReply>('timeline', { spanMs }, REFRESH_MS)
+  const reply = isStale ? null : last
+  // A change of role is a new event.
   const roles = live.overview?.members.map(({ state, report }) => report?.mode ?? state).join() ?? ''
-  const { reply, error, refresh } = useQuery<TimelineReply>('timeline', { spanMs, roles }, REFRESH_MS)
+  const knownRoles = useRef(roles)
+  useEffect(() => {
+    if (knownRoles.current !== roles) refresh()
+    knownRoles.current = roles
+  }, [roles])
   return (
     <>
       <header class="page-head">

@@ -22,7 +22,7 @@ export function AclPanel({ path, acl, version, czxid, canEdit, onChanged }: AclP
         <h2>Access</h2>
         {canEdit && (
           <DialogButton label="Change access" title="Edit the ACL" isWide>
-            {(close) => <AclForm path={path} acl={acl} version={version} czxid={czxid} onSaved={onChanged} onClose={close} />}
+            {(close) => <AclForm path={path} acl={acl} version={version} czxid={czxid} onChanged={onChanged} onClose={close} />}
           </DialogButton>
         )}
       </header>

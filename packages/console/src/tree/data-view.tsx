@@ -57,7 +57,7 @@ export function DataView({ path, data, length, version, czxid, editing, onWantAl
           </>
         )}
         {readOnlyReason === null && current !== null && !isEditing && (
-          <button type="button" onClick={() => setDraft({ base: current, typed: toEditorText(current.text) })}>
+          <button type="button" data-takes-focus="true" onClick={() => setDraft({ base: current, typed: toEditorText(current.text) })}>
             Edit
           </button>
         )}
@@ -67,7 +67,7 @@ export function DataView({ path, data, length, version, czxid, editing, onWantAl
       </header>
       {isComplete && length > 0 && !isEditing && <MeaningPanel path={path} bytes={bytes} text={text} />}
       {isEditing ? (
-        <DataEditor path={path} current={current} draft={draft} onDraft={setDraft} onSaved={onChanged} />
+        <DataEditor path={path} current={current} draft={draft} onDraft={setDraft} onChanged={onChanged} />
       ) : length === 0 ? (
         <p class="data-empty">{data === null ? 'The data is null.' : 'The data is empty.'}</p>
       ) : (

@@ -73,6 +73,12 @@ export function visibleTreeRows(branches: ExpandedNodes): TreeRow[] {
   return rows
 }
 
+/** The row that the Tab key reaches: the selected node, or its nearest ancestor if the node is missing or collapsed. */
+export function tabStopOf(rows: readonly TreeRow[], selected: string): string {
+  const shown = new Set(rows.map(({ path }) => path))
+  return pathsFromRoot(selected).findLast((path) => shown.has(path)) ?? '/'
+}
+
 /** The indentation of a row, in steps. Deep levels add less and less, to leave room for the names. */
 export function treeRowIndent(level: number): number {
   const steps = level - 1

@@ -34,8 +34,10 @@ interface NodeViewProps {
 export function NodeView({ path, jobs, editing, onChildren }: NodeViewProps): JSX.Element {
   const [isWatched, setWatched] = useState(false)
   const [draft] = useDraft(path)
-  // The editor needs the whole data. A character has at most three bytes per UTF-16 unit.
-  const [dataBytes, setDataBytes] = useState(Math.max(DATA_BYTES, 3 * (draft?.base.text.length ?? 0)))
+  const [dataBytes, setDataBytes] = useState(DATA_BYTES)
+  // The editor needs the whole data, also after a save. A character has at most three bytes per UTF-16 unit.
+  const draftBytes = 3 * Math.max(draft?.base.text.length ?? 0, draft?.sent?.length ?? 0)
+  if (draftBytes > dataBytes) setDataBytes(draftBytes)
   const { reply, error, refresh } = useQuery<NodeReply>('node', { path, bytes: dataBytes }, REFRESH_MS)
   const cversion = reply?.stat.cversion ?? null
   useEffect(() => {
@@ -60,7 +62,7 @@ export function NodeView({ path, jobs, editing, onChildren }: NodeViewProps): JS
         {ttlMs !== null && `, ${exactDurationText(ttlMs)}`}: {NODE_KIND_DESCRIPTIONS[kind]}
       </p>
       <RecipeView key={path} path={path} jobs={jobs} childCount={stat.childCount} />
-      <NodeActions path={path} stat={stat} isEphemeral={kind === 'ephemeral'} editing={editing} isWatched={isWatched} onWatch={() => setWatched(!isWatched)} />
+      <NodeActions path={path} stat={stat} isEphemeral={kind === 'ephemeral'} editing={editing} isWatched={isWatched} onWatch={() => setWatched(!isWatched)} onChanged={refresh} />
       {isWatched && <ChangesPanel path={path} />}
       <DataView
         path={path}

@@ -1,7 +1,8 @@
 // Shows a queue with its jobs and commands, and a table of several queues.
 
-import { type CommandTarget, type JobPageView, type JobView, type QueueState, shellQuote } from '@tskeeper/server/internal/admin/console/api'
+import { type CommandTarget, type JobPageView, type JobView, type QueueState, type RecipeReply, shellQuote } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
+import { Button } from '../layout/button.tsx'
 import { CopyButton } from '../layout/copy-button.tsx'
 import { RadioGroup } from '../layout/radio-group.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
@@ -67,13 +68,13 @@ export function QueueView({ queue, page, nowMs, choice, connectOptions }: QueueV
         <RadioGroup label="Jobs to list" options={LISTS} value={state} onChoose={(chosen) => choose(chosen, [])} />
         {(cursors.length > 0 || next !== null) && (
           <p class="recipe-parts">
-            <button type="button" disabled={cursors.length === 0} onClick={() => choose(state, cursors.slice(0, -1))}>
+            <Button isDisabled={cursors.length === 0} onClick={() => choose(state, cursors.slice(0, -1))}>
               Previous
-            </button>
+            </Button>
             Page {cursors.length + 1}
-            <button type="button" disabled={next === null} onClick={() => choose(state, [...cursors, next ?? ''])}>
+            <Button isDisabled={next === null} onClick={() => choose(state, [...cursors, next ?? ''])}>
               Next
-            </button>
+            </Button>
           </p>
         )}
       </div>
@@ -105,6 +106,32 @@ function Overview({ queue, nowMs }: { readonly queue: QueueState; readonly nowMs
 
 function failureCells({ reason, failedAtMs }: QueueState['failures'][number], nowMs: number): JSX.Element[] {
   return [failedAtMs === null ? HIDDEN : reason === null ? <i>unknown</i> : <EscapedText text={reason} hasLines />, ago(failedAtMs, nowMs)]
+}
+
+/** Shows why the selected job has failed. */
+export function FailedJob({ failure, nowMs }: { readonly failure: NonNullable<RecipeReply['failure']>; readonly nowMs: number }): JSX.Element {
+  const [reason, failedAt] = failureCells(failure, nowMs)
+  return (
+    <section class="panel recipe" aria-label="Failed job">
+      <h2>Failed job</h2>
+      <dl class="facts">
+        <div>
+          <dt>Reason</dt>
+          <dd>{reason}</dd>
+        </div>
+        <div>
+          <dt>Failed</dt>
+          <dd>{failedAt}</dd>
+        </div>
+        <div>
+          <dt>Queue</dt>
+          <dd>
+            <NodeLink path={failure.queue} text={failure.queue} />
+          </dd>
+        </div>
+      </dl>
+    </section>
+  )
 }
 
 function JobList({ page: { state, jobs }, nowMs, isFirst }: { readonly page: JobPageView; readonly nowMs: number; readonly isFirst: boolean }): JSX.Element {

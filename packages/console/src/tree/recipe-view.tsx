@@ -8,7 +8,7 @@ import { AbsentMembers } from '../members/absent-members.tsx'
 import { type JobListChoice, routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { pluralize, countText, durationText } from '../text/quantities.ts'
-import { QueueTable, QueueView } from './queue-view.tsx'
+import { FailedJob, QueueTable, QueueView } from './queue-view.tsx'
 import { ago, Head, HIDDEN, knownCount, NodeLink, REFRESH_MS, Session, useAddresses } from './recipe-parts.tsx'
 
 /** A node with more children than this is polled only if it is a recipe, because each poll lists all children. */
@@ -34,6 +34,7 @@ export function RecipeView({ path, jobs, childCount }: RecipeViewProps): JSX.Ele
   useEffect(() => setWasRecipe((before) => before || recipe !== null), [recipe])
   if (reply === null) return null
   if (recipe === null) {
+    if (reply.failure !== undefined) return <FailedJob failure={reply.failure} nowMs={reply.nowMs} />
     if (reply.failedJobsOf !== undefined) return <FailedJobsHint queue={reply.failedJobsOf} />
     if (error === null && reply.service !== undefined) return <Service service={reply.service} nowMs={reply.nowMs} />
     if (reply.exceededChildren !== null) return <p class="hint">With over {countText(reply.exceededChildren)} nodes, this one is not checked for locks and queues.</p>

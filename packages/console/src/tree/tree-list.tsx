@@ -3,7 +3,7 @@ import { useRef } from 'preact/hooks'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { countText } from '../text/quantities.ts'
-import { parentPath, visibleTreeRows, treeRowIndent, type TreeRow } from './expanded-nodes.ts'
+import { parentPath, tabStopOf, visibleTreeRows, treeRowIndent, type TreeRow } from './expanded-nodes.ts'
 import { NODE_KIND_DESCRIPTIONS, NodeIcon } from './node-icon.tsx'
 import type { TreeViewState } from './use-tree-view-state.ts'
 
@@ -16,6 +16,7 @@ interface TreeListProps {
 export function TreeList({ tree, selected }: TreeListProps): JSX.Element {
   const list = useRef<HTMLUListElement>(null)
   const rows = visibleTreeRows(tree.branches)
+  const tabStop = tabStopOf(rows, selected)
   const focusRow = (index: number): void => {
     const row = list.current?.querySelectorAll<HTMLElement>('[role=treeitem]')[index]
     row?.focus()
@@ -33,7 +34,7 @@ export function TreeList({ tree, selected }: TreeListProps): JSX.Element {
       {rows.map((row, index) => (
         <li key={`${row.kind} ${row.path}`} role="none">
           {row.kind === 'node' ? (
-            <NodeRow row={row} tree={tree} isSelected={row.path === selected} onKey={(event) => handleKey(event, row, index)} />
+            <NodeRow row={row} tree={tree} isSelected={row.path === selected} isTabStop={row.path === tabStop} onKey={(event) => handleKey(event, row, index)} />
           ) : (
             <button
               type="button"
@@ -57,10 +58,11 @@ interface NodeRowProps {
   readonly row: TreeRow & { readonly kind: 'node' }
   readonly tree: TreeViewState
   readonly isSelected: boolean
+  readonly isTabStop: boolean
   readonly onKey: (event: TargetedKeyboardEvent<HTMLElement>) => void
 }
 
-function NodeRow({ row, tree, isSelected, onKey }: NodeRowProps): JSX.Element {
+function NodeRow({ row, tree, isSelected, isTabStop, onKey }: NodeRowProps): JSX.Element {
   const { path, name, level, child, isOpen } = row
   const facts = child?.facts ?? null
   const childCount = facts?.childCount ?? 0
@@ -76,7 +78,8 @@ function NodeRow({ row, tree, isSelected, onKey }: NodeRowProps): JSX.Element {
       aria-level={level}
       aria-selected={isSelected}
       {...(canOpen ? { 'aria-expanded': isOpen } : {})}
-      tabIndex={isSelected ? 0 : -1}
+      tabIndex={isTabStop ? 0 : -1}
+      data-takes-focus={isTabStop}
       onKeyDown={onKey}
     >
       <span

@@ -62,7 +62,7 @@ export function TreePage({ route, editing }: TreePageProps): JSX.Element {
 function Crumbs({ page, path }: { readonly page: NodePage; readonly path: string }): JSX.Element {
   const above = pathsFromRoot(path)
   return (
-    <h1 class="crumbs">
+    <h1 class="crumbs" tabIndex={-1} data-takes-focus="true">
       {above.map((each, index) => {
         const name = each === '/' ? '/' : each.slice(each.lastIndexOf('/') + 1)
         const isLast = index === above.length - 1

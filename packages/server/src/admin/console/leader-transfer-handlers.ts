@@ -25,7 +25,7 @@ export function leaderTransferHandlers({ config, moveLeader, logger }: ConsoleDe
         if (!(error instanceof LeaderMoveError)) throw error
         const message = `Could not make server ${id} the leader: ${error.message}`
         logger.warn(message)
-        throw new Refused(error.status === 409 ? 'conflict' : 'not serving', `${message}.`)
+        throw new Refused(error.status === 409 ? 'conflict' : 'busy', `${message}.`)
       }
     }),
   }
