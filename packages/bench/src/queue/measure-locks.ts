@@ -14,7 +14,7 @@ const DEADLINE_MS = 10_000
 const VALUE = 'x'.repeat(100)
 
 interface Library {
-  readonly serverPid: number
+  readonly serverIds: readonly number[]
   set(name: string): Promise<unknown>
   /**
    * Holds a lock during `work`, by default for one turn of the event loop, as any real program does. With `isGuarded`, the call has a
@@ -61,7 +61,7 @@ const ROWS: readonly Row[] = [
 
 interface Server {
   readonly port: number
-  readonly pid: number
+  readonly groupIds: readonly number[]
 }
 
 /** A running Redis, and the folder with the packages redis-semaphore and ioredis. */
@@ -69,11 +69,11 @@ interface Peer extends Server {
   readonly folder: string
 }
 
-export async function printLockRates({ port, pid }: Server, repeats: number, peer: Peer | null): Promise<void> {
+export async function printLockRates({ port, groupIds }: Server, repeats: number, peer: Peer | null): Promise<void> {
   await using zk = await connect(`127.0.0.1:${port}`)
   await zk.put('/value', VALUE)
   using redis = peer === null ? null : redisLibrary(peer)
-  const library = ourLibrary(zk, pid)
+  const library = ourLibrary(zk, groupIds)
   const heads = [
     'a second',
     'tskeeper',
@@ -112,9 +112,9 @@ async function run({ loops, step }: Row, library: Library): Promise<Run> {
   return Promise.race(running)
 }
 
-function processorUs({ serverPid }: Library): number {
+function processorUs({ serverIds }: Library): number {
   const { user, system } = process.cpuUsage()
-  return user + system + processorSecondsOf([serverPid]) * 1e6
+  return user + system + processorSecondsOf(serverIds) * 1e6
 }
 
 /** The median and the range of the ratios within pairs of consecutive runs. */
@@ -131,9 +131,9 @@ function cellsOf(runs: readonly Run[]): string[] {
   return [median(runs, 'rate'), median(runs, 'cpuUs')].map((figure) => Math.round(figure).toLocaleString('en'))
 }
 
-function ourLibrary(zk: ZooKeeper, serverPid: number): Library {
+function ourLibrary(zk: ZooKeeper, serverIds: readonly number[]): Library {
   return {
-    serverPid,
+    serverIds,
     set: (name) => zk.set(name, VALUE),
     async lock(name, work = nextTurn, isGuarded = false) {
       const lease = await new Lock(zk, name).acquire(isGuarded ? { deadlineMs: DEADLINE_MS } : undefined)
@@ -144,12 +144,12 @@ function ourLibrary(zk: ZooKeeper, serverPid: number): Library {
   }
 }
 
-function redisLibrary({ port, pid, folder }: Peer): Library & Disposable {
+function redisLibrary({ port, groupIds, folder }: Peer): Library & Disposable {
   const load = createRequire(join(resolve(folder), 'index.js'))
   const [{ Redis }, { Mutex }] = [load('ioredis'), load('redis-semaphore')]
   const redis = new Redis(port, '127.0.0.1')
   return {
-    serverPid: pid,
+    serverIds: groupIds,
     set: (name) => redis.set(name, VALUE),
     async lock(name, work = nextTurn) {
       const mutex = new Mutex(redis, name)

@@ -1,0 +1,134 @@
+// The rates of workers and of producers, in runs that alternate between tskeeper and BullMQ.
+
+import type { ServerUnderLoad } from '../compare/measured-server.ts'
+import { processorSecondsOf } from '../compare/process-sampler.ts'
+import { formatMedianAndRange, medianAndRangeOf, summarizeRatios } from '../compare/statistics.ts'
+import { CheckedQueue } from './checked-queue.ts'
+import { startClients } from './client-process.ts'
+import { REPORTED_JOBS } from './client-roles.ts'
+import type { QueueAddress } from './queue-client.ts'
+
+/** The measured jobs of one run. */
+const RUN_JOBS = 10_000
+/** The jobs for each worker that precede the measured ones, and leave out its start. */
+const LEAD_JOBS = 400
+/** Keeps a measurement with dozens of workers near a minute. */
+const LEAD_JOBS_MAX = 10_000
+
+/** A queue and its servers. */
+export interface Side extends QueueAddress, Pick<ServerUnderLoad, 'groupIds'> {}
+
+interface Sample {
+  readonly atMs: number
+  readonly processorS: number
+}
+
+interface Run {
+  /** Jobs per second. */
+  readonly rate: number
+  /** The processor time of the measured clients and the servers for a job. */
+  readonly costUs: number
+}
+
+interface Measurement {
+  readonly queue: CheckedQueue
+  run(): Promise<Run>
+}
+
+/** Starts the client processes of one side. They end with `stack`. */
+export type Load = (stack: AsyncDisposableStack, side: Side) => Promise<Measurement>
+
+export function workerLoad(count: number, { backlog, handlerMs }: { backlog: number; handlerMs: number }): Load {
+  return async (stack, side) => {
+    const queue = await CheckedQueue.open(stack, side, count)
+    const ids = [...side.groupIds, ...queue.workers.map(({ pid }) => pid)]
+    const leadJobs = Math.min(count * LEAD_JOBS, LEAD_JOBS_MAX)
+    const run = async (): Promise<Run> => {
+      // The backlog must cover the jobs that the workers have run but not reported yet.
+      await queue.fillTo(Math.max(backlog, count * REPORTED_JOBS) + leadJobs + RUN_JOBS)
+      let [begin, end] = [sample(ids), sample(ids)]
+      const finished = queue.untilProgress((jobCounts) => {
+        const total = sum(jobCounts)
+        if (total === leadJobs) begin = sample(ids)
+        if (total === leadJobs + RUN_JOBS) end = sample(ids)
+        return total === leadJobs + RUN_JOBS
+      })
+      await Promise.all([finished, queue.startWorkers(handlerMs)])
+      await queue.stopWorkers()
+      return runBetween(begin, end, RUN_JOBS)
+    }
+    return { queue, run }
+  }
+}
+
+/** Between the runs, one worker shortens the queue to its backlog, and thereby checks the jobs. */
+export function producerLoad(count: number, { backlog, hasKeys }: { backlog: number; hasKeys: boolean }): Load {
+  return async (stack, side) => {
+    const queue = await CheckedQueue.open(stack, side, 1)
+    const producers = await startClients(stack, count, 'producer', side)
+    const ids = [...side.groupIds, ...producers.map(({ pid }) => pid)]
+    const share = Math.ceil(RUN_JOBS / count)
+    const run = async (): Promise<Run> => {
+      await queue.fillTo(backlog)
+      const [first, begin] = [queue.takeNumbers(count * share), sample(ids)]
+      await Promise.all(producers.map((producer, index) => producer.call('put', first + index * share, share, hasKeys)))
+      const end = sample(ids)
+      for (const producer of producers) queue.ledger.recordPuts(await producer.call('jobs'))
+      // Repeat a key. If that adds a job, the ledger does not know it, and rejects its run.
+      if (hasKeys) await producers.at(-1)?.call('put', first, 1, true)
+      await Promise.all([queue.untilProgress((jobCounts) => sum(jobCounts) >= RUN_JOBS), queue.startWorkers(0)])
+      await queue.stopWorkers()
+      return runBetween(begin, end, count * share)
+    }
+    return { queue, run }
+  }
+}
+
+/**
+ * Returns table cells: the median rate and processor time of each side, and for two sides their ratios. The runs alternate,
+ * because a host's speed drifts. V8 compiles the code during the warm-up.
+ */
+export async function measureRates(
+  title: string,
+  load: Load,
+  sides: readonly Side[],
+  { repeats, warmUps }: { repeats: number; warmUps: number },
+): Promise<string[]> {
+  await using stack = new AsyncDisposableStack()
+  const measurements = []
+  for (const side of sides) measurements.push({ ...(await load(stack, side)), side, runs: [] as Run[] })
+  for (let round = 0; round < warmUps + repeats; round++) {
+    for (const { side, run, runs } of measurements) {
+      const { rate, costUs } = await run()
+      if (round >= warmUps) runs.push({ rate, costUs })
+      const library = side.bullmq === null ? 'tskeeper' : 'BullMQ'
+      console.error(`${title}, ${library}: ${Math.round(rate)} jobs a second, ${Math.round(costUs)} µs a job`)
+    }
+  }
+  for (const { queue } of measurements) await queue.drain()
+  const [ours = [], theirs] = measurements.map(({ runs }) => runs)
+  if (theirs === undefined) return medianCells(ours)
+  return [...medianCells(ours), ...medianCells(theirs), ratioCell(ours, theirs, 'rate'), ratioCell(theirs, ours, 'costUs')]
+}
+
+function sample(ids: readonly number[]): Sample {
+  return { atMs: performance.now(), processorS: processorSecondsOf(ids) }
+}
+
+function runBetween(begin: Sample, end: Sample, jobs: number): Run {
+  return { rate: (jobs * 1_000) / (end.atMs - begin.atMs), costUs: ((end.processorS - begin.processorS) * 1e6) / jobs }
+}
+
+function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0)
+}
+
+function medianCells(runs: readonly Run[]): string[] {
+  return (['rate', 'costUs'] as const).map((figure) =>
+    Math.round(medianAndRangeOf(runs.map((run) => run[figure]))?.median ?? 0).toLocaleString('en'),
+  )
+}
+
+function ratioCell(dividends: readonly Run[], divisors: readonly Run[], figure: keyof Run): string {
+  return formatMedianAndRange(summarizeRatios(dividends.map((run, index) => [run[figure], divisors[index]?.[figure] ?? null])))
+}

@@ -1,0 +1,109 @@
+// One interface for tskeeper's queue and BullMQ's, so that the same code measures both.
+
+import { once } from 'node:events'
+import { createRequire } from 'node:module'
+import { join, resolve } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { connect } from '@tskeeper/client'
+import { FifoQueue, jobIdOf, textCodec } from '@tskeeper/recipes'
+import type { JobRecord } from './job-ledger.ts'
+
+/** The jobs that one worker runs at once, and the puts that one producer has outstanding. */
+export const CONCURRENCY = 32
+
+export interface QueueAddress {
+  /** `host:port` of each server, separated by commas. */
+  readonly address: string
+  readonly name: string
+  /** The folder of BullMQ, or null for tskeeper. */
+  readonly bullmq: string | null
+}
+
+export interface QueueClient extends AsyncDisposable {
+  put(payload: string, key: string | null): Promise<JobRecord>
+  /** Adds jobs in the library's fastest way. */
+  fill(payloads: readonly string[]): Promise<JobRecord[]>
+  /** Runs jobs until `stop` is aborted. With a `handlerMs` above 0, each job reads its signal and lasts that long. */
+  work(onJob: (job: JobRecord) => void, handlerMs: number, stop: AbortSignal): Promise<void>
+  /** The number of unfinished jobs. */
+  size(): Promise<number>
+}
+
+interface BullmqJob {
+  readonly id: string
+  readonly data: string
+}
+
+type BullmqHandler = (job: BullmqJob, token: string, signal: AbortSignal) => Promise<void>
+
+interface Bullmq {
+  Queue: new (
+    name: string,
+    options: object,
+  ) => {
+    add(name: string, data: string, options: object): Promise<BullmqJob>
+    addBulk(jobs: object[]): Promise<BullmqJob[]>
+    getJobCountByTypes(...states: string[]): Promise<number>
+    waitUntilReady(): Promise<unknown>
+    close(): Promise<void>
+  }
+  Worker: new (name: string, handler: BullmqHandler, options: object) => { close(): Promise<void> }
+}
+
+export function openQueue(queue: QueueAddress): Promise<QueueClient> {
+  return queue.bullmq === null ? openOurs(queue) : openBullmq(queue, queue.bullmq)
+}
+
+async function openOurs({ address, name }: QueueAddress): Promise<QueueClient> {
+  const zk = await connect(address)
+  const queue = new FifoQueue(zk, `/${name}`, { codec: textCodec })
+  const put: QueueClient['put'] = async (payload, key) => {
+    const path = await queue.put(payload, key === null ? {} : { deduplicationKey: key })
+    if (path === null) throw new Error('a put has lost its reply')
+    return [jobIdOf(path), payload]
+  }
+  return {
+    put,
+    fill: (payloads) => Promise.all(payloads.map((payload) => put(payload, null))),
+    work: (onJob, handlerMs, stop) =>
+      queue.process(
+        async (payload, job) => {
+          onJob([job.id, payload])
+          if (handlerMs > 0) await sleep(handlerMs, null, { signal: job.signal })
+        },
+        { concurrency: CONCURRENCY, signal: stop },
+      ),
+    size: () => queue.size(),
+    [Symbol.asyncDispose]: () => zk.close(),
+  }
+}
+
+async function openBullmq({ address, name }: QueueAddress, folder: string): Promise<QueueClient> {
+  const { Queue, Worker }: Bullmq = createRequire(join(resolve(folder), 'index.js'))('bullmq')
+  const [host, port] = address.split(':')
+  const connection = { host, port: Number(port) }
+  const queue = new Queue(name, { connection })
+  await queue.waitUntilReady()
+  return {
+    put: async (payload, key) => [
+      (await queue.add('job', payload, key === null ? {} : { deduplication: { id: key } })).id,
+      payload,
+    ],
+    fill: async (payloads) =>
+      (await queue.addBulk(payloads.map((data) => ({ name: 'job', data })))).map(({ id, data }) => [id, data]),
+    async work(onJob, handlerMs, stop) {
+      // BullMQ creates a signal only for a handler that declares three parameters.
+      const empty: BullmqHandler = async (job) => onJob([job.id, job.data])
+      const timed: BullmqHandler = async (job, _token, signal) => {
+        onJob([job.id, job.data])
+        await sleep(handlerMs, null, { signal })
+      }
+      const options = { connection, concurrency: CONCURRENCY, removeOnComplete: { count: 0 } }
+      const worker = new Worker(name, handlerMs > 0 ? timed : empty, options)
+      await once(stop, 'abort')
+      await worker.close()
+    },
+    size: () => queue.getJobCountByTypes('waiting', 'active', 'delayed'),
+    [Symbol.asyncDispose]: () => queue.close(),
+  }
+}

@@ -1,0 +1,41 @@
+// Starts the servers of the queue's and the lock's benchmarks. All sync each write to disk.
+
+import { mkdtempSync } from 'node:fs'
+import { join } from 'node:path'
+import { parseBenchmarkTarget } from '../compare/benchmark-target.ts'
+import { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
+import { MeasuredServer, type ServerUnderLoad, stopAndDeleteData } from '../compare/measured-server.ts'
+import { LOOPBACK_HOST } from '../compare/server-probes.ts'
+import { LoggedProcess } from '../harness/logged-process.ts'
+import { freePort } from '../harness/ports.ts'
+import { until } from './checked-queue.ts'
+
+/** Allows the clients' default timeout, because dozens of workers that start together can each wait long for a processor. */
+const SESSIONS = { maxSessionTimeout: 60_000 }
+
+export async function startServer(stack: AsyncDisposableStack, scratch: string): Promise<MeasuredServer> {
+  const server = await MeasuredServer.create(parseBenchmarkTarget('ours'), join(scratch, 'server'))
+  stack.defer(() => stopAndDeleteData([server]))
+  await server.start({ tickTime: 500, ...SESSIONS })
+  return server
+}
+
+export async function startEnsemble(stack: AsyncDisposableStack, scratch: string, size: number): Promise<MeasuredEnsemble> {
+  const ensemble = await MeasuredEnsemble.create(parseBenchmarkTarget('ours'), join(scratch, 'ensemble'), size)
+  stack.defer(() => ensemble.kill().then(() => ensemble.clear()))
+  await ensemble.start(ensemble.members.map(() => SESSIONS))
+  return ensemble
+}
+
+export async function startRedis(stack: AsyncDisposableStack, scratch: string): Promise<ServerUnderLoad & { port: number }> {
+  const [port, directory] = [await freePort(), mkdtempSync(join(scratch, 'redis-'))]
+  const settings = `--bind ${LOOPBACK_HOST} --port ${port} --appendonly yes --appendfsync always`.split(' ')
+  const command = ['redis-server', ...settings, '--save', '']
+  const redis = new LoggedProcess({ command, directory, logPath: join(directory, 'redis.log') })
+  stack.defer(async () => void (await redis.kill()))
+  await until('Redis is ready', async () => {
+    if (redis.exitStatus !== null) throw new Error(`Redis has exited; its log ends with:\n${redis.logTail()}`)
+    return redis.log().includes('Ready to accept')
+  })
+  return { name: 'Redis', address: `${LOOPBACK_HOST}:${port}`, port, groupIds: [redis.pid] }
+}
