@@ -62,7 +62,10 @@ export class CheckedQueue {
         if (isDone(jobCounts)) resolve()
       }
     }
-    using _timer = setTimeout(() => reject(new Error(`the workers ran only ${jobCounts} jobs in ${TIMEOUT_MS} ms`)), TIMEOUT_MS)
+    using _timer = setTimeout(
+      () => reject(new Error(`the workers ran only ${jobCounts.join(' + ')} jobs in ${TIMEOUT_MS} ms`)),
+      TIMEOUT_MS,
+    )
     try {
       await Promise.race([promise, ...this.workers.map(({ failure }) => failure)])
     } finally {

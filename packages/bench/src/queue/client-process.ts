@@ -70,8 +70,7 @@ if (import.meta.main) {
   process.once('disconnect', () => process.exit())
   const [role, args = ''] = process.argv.slice(2)
   const calls = (await (CLIENT_ROLES[role as Role] as AnyFunction)(...JSON.parse(args))) as Record<string, AnyFunction>
-  process.on('message', async ({ name, args }: { name: string; args: unknown[] }) =>
-    process.send?.({ result: await calls[name]?.(...args) }),
-  )
+  const answer = async (name: string, args: unknown[]) => process.send?.({ result: await calls[name]?.(...args) })
+  process.on('message', ({ name, args }: { name: string; args: unknown[] }) => void answer(name, args))
   process.send?.({})
 }

@@ -32,7 +32,7 @@ interface Run {
 
 interface Measurement {
   readonly queue: CheckedQueue
-  run(): Promise<Run>
+  readonly run: () => Promise<Run>
 }
 
 /** Starts the client processes of one side. They end with `stack`. */
