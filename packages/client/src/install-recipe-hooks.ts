@@ -74,8 +74,7 @@ export function installRecipeHooks(client: object, session: Session, chroot: Chr
       const body = { read, bytesMax: Math.min(QUEUE_BYTES_MAX, Math.floor(session.settings.maxReplyBytes / 2)) }
       return session.request(readQueue, entries, chroot.toServer(entries), body) as Promise<QueueReading<Answer>>
     },
-    claimJobs: (entries, request, acl) =>
-      session.request(claimJobs, null, '', claimOps(chroot.path, entries, request, acl)),
+    claimJobs: (entries, request, acl) => session.request(claimJobs, null, '', claimOps(chroot.path, entries, request, acl)),
     listenInLine: (path, wake) => {
       const serverPath = chroot.toServer(path)
       const stop = (isLeaving: boolean): void => {

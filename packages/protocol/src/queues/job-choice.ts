@@ -131,7 +131,12 @@ function* inTurn(queue: KnownQueue, terms: WorkerTerms, onLater: (atMs: number) 
     repeaters.push(due(failing, isOld, ({ retryAtMs }) => isRankTime && retryAtMs > nowMs))
     // These are due for a worker whose clock is ahead.
     const early = [...due(index.unreached(), isOld, ({ retryAtMs }) => retryAtMs > nowMs)]
-    others.push(early.filter((entry) => !isRepeatedRetry(entry)).sort(compareEntries).values())
+    others.push(
+      early
+        .filter((entry) => !isRepeatedRetry(entry))
+        .sort(compareEntries)
+        .values(),
+    )
     repeaters.push(early.filter(isRepeatedRetry).sort(compareFailing).values())
   }
   const priorityOf = ({ rank }: EntryName): number => (isRankTime ? 0 : rank)

@@ -75,7 +75,8 @@ export function parseClaimRequest(json: string): ClaimRequest | null {
 export function parseQueueRead(json: string): JobQuery | Look | null {
   const read = parseObject(json)
   const isClocked = Number.isFinite(read.nowMs)
-  const isPage = ['waiting', 'delayed', 'running', 'all'].includes(read.state) && [read.count, read.zxid ?? 0].every(Number.isFinite)
+  const isPage =
+    ['waiting', 'delayed', 'running', 'all'].includes(read.state) && [read.count, read.zxid ?? 0].every(Number.isFinite)
   const isValid =
     read.kind === 'size' ||
     (read.kind === 'count' && isClocked) ||
@@ -101,7 +102,9 @@ function areTerms(value: unknown): boolean {
     typeof isRankTime === 'boolean' &&
     [nowMs, attemptsMax].every(Number.isFinite) &&
     [skipped, demoted].every((list) => isList(list, isText)) &&
-    [yielding === null ? [] : yielding, deferred, accepted === null ? [] : accepted].every((list) => isList(list, Number.isFinite))
+    [yielding === null ? [] : yielding, deferred, accepted === null ? [] : accepted].every((list) =>
+      isList(list, Number.isFinite),
+    )
   )
 }
 

@@ -7,20 +7,20 @@ import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { validateRecipePath } from '../nodes/directory.ts'
 import { type WaitOptions, withCancellation, withRecipeTimeout } from '../session/cancellation.ts'
 import { type Codec, encodeForWrite } from '../value/codec.ts'
-import { Acknowledgements } from './take/acknowledgements.ts'
 import type { QueueListing } from './backlog-cache.ts'
-import { cancelJobs, endDelay, type JobQueue, type JobSelector } from './inspect/cancel-jobs.ts'
-import { Consumer, type JobHandler, type ProcessOptions } from './take/consumer.ts'
-import { EntryClaimer } from './take/entry-claimer.ts'
 import { deduplicationKeyPrefix, type EntryName, entryNamePrefix } from './entry-name.ts'
-import { QueueExtension } from './queue-extension.ts'
-import { WorkerTerms } from './take/worker-terms.ts'
-import { EntryTaker, ONE_SLOT } from './take/entry-taker.ts'
+import { cancelJobs, endDelay, type JobQueue, type JobSelector } from './inspect/cancel-jobs.ts'
 import { EntryWriter } from './put/entry-writer.ts'
+import { QueueExtension } from './queue-extension.ts'
 import { QueueLimiter } from './queue-limits.ts'
 import { QueuePause } from './queue-pause.ts'
-import type { ConsumerSlots } from './take/taker-states.ts'
+import { Acknowledgements } from './take/acknowledgements.ts'
+import { Consumer, type JobHandler, type ProcessOptions } from './take/consumer.ts'
+import { EntryClaimer } from './take/entry-claimer.ts'
+import { EntryTaker, ONE_SLOT } from './take/entry-taker.ts'
 import type { TakenEntry } from './take/taken-entry.ts'
+import type { ConsumerSlots } from './take/taker-states.ts'
+import { WorkerTerms } from './take/worker-terms.ts'
 
 /** Options of a queue. */
 export interface QueueOptions<T = NoCodec> extends AccessOptions {
@@ -106,7 +106,10 @@ export class EntryQueue<T = NoCodec> {
       acknowledgements: new Acknowledgements(zk),
     }
     this.#claimer = new EntryClaimer(zk, source)
-    this.#taker = new EntryTaker({ ...source, zk, extension: this.extension, pause: this.pause, limits: this.limits }, this.#claimer)
+    this.#taker = new EntryTaker(
+      { ...source, zk, extension: this.extension, pause: this.pause, limits: this.limits },
+      this.#claimer,
+    )
   }
 
   /** The constructor arguments for the dead-letter queue `<path>/failed`. */
@@ -154,7 +157,8 @@ export class EntryQueue<T = NoCodec> {
       acl: this.#acl,
       attemptsMax: this.#attemptsMax,
       list: (signal: AbortSignal) => this.#taker.listAhead(signal),
-      take: (slots: ConsumerSlots, signal: AbortSignal, ahead: Promise<QueueListing> | null) => this.#taker.take(slots, signal, { ahead }),
+      take: (slots: ConsumerSlots, signal: AbortSignal, ahead: Promise<QueueListing> | null) =>
+        this.#taker.take(slots, signal, { ahead }),
       giveBack: (entry: TakenEntry) => this.#claimer.giveBack(entry),
       passOver: this.#claimer.skip.bind(this.#claimer),
       untilMaximumIsSet: (signal: AbortSignal) => this.limits.untilMaximumIsSet(signal),
@@ -166,7 +170,9 @@ export class EntryQueue<T = NoCodec> {
   /** The first entry that may be taken; null if there is none. */
   async poll(options: WaitOptions | undefined): Promise<TakenEntry | null> {
     const what = `asking ${this.path} for an entry`
-    const [entry] = await withRecipeTimeout(this.zk, what, options, (signal) => this.#taker.take(ONE_SLOT, signal, { waits: false }))
+    const [entry] = await withRecipeTimeout(this.zk, what, options, (signal) =>
+      this.#taker.take(ONE_SLOT, signal, { waits: false }),
+    )
     return entry ?? null
   }
 

@@ -13,11 +13,9 @@ import {
 import { checks, layouts } from '../client-internals.ts'
 import { type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 import { coalesceReads } from '../session/coalesce-reads.ts'
-import { QUEUE_OPTION_HINTS } from './take/attempts.ts'
-import { type JobSelector } from './inspect/cancel-jobs.ts'
-import { CONSUMER_OPTIONS_RULE, type JobHandler, type ProcessOptions } from './take/consumer.ts'
 import { RANK_MAX } from './entry-name.ts'
 import { EntryQueue, type Job, type NoCodec, type PutOptions, type QueueArguments, type QueueOptions } from './entry-queue.ts'
+import { type JobSelector } from './inspect/cancel-jobs.ts'
 import {
   allFailures,
   countJobs,
@@ -29,6 +27,8 @@ import {
 } from './inspect/job-inspection.ts'
 import { type JobListOptions, type JobState, type ListedJob, listJobs } from './inspect/job-listing.ts'
 import type { QueueLimits } from './queue-limits.ts'
+import { QUEUE_OPTION_HINTS } from './take/attempts.ts'
+import { CONSUMER_OPTIONS_RULE, type JobHandler, type ProcessOptions } from './take/consumer.ts'
 import type { TakenEntry } from './take/taken-entry.ts'
 
 /** Options of `poll` and `size`, which wait for the servers but not for entries. */

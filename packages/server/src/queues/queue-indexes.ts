@@ -142,7 +142,8 @@ export class QueueIndexes implements TreeChangeListener {
     this.bytes += bytes
     this.byPath.set(entries, use)
     if (directory === 0) this.empty.add(use)
-    for (const [hash, directory] of this.hashesOf(use)) this.byHash.set(hash, [...(this.byHash.get(hash) ?? []), { use, directory }])
+    for (const [hash, directory] of this.hashesOf(use))
+      this.byHash.set(hash, [...(this.byHash.get(hash) ?? []), { use, directory }])
     tree.addCursor(this)
     this.sweeping ??= runtime.timers.after(UNUSED_MS, () => this.sweep())
     const steps = use.queue.build((directory, node) => this.add(use, directory, node))

@@ -148,7 +148,12 @@ export class QueueRewriter {
   }
 
   /** The operations that a worker of any release would send for these claims. Null if the request is malformed. */
-  private claims(queue: ServedQueue, prepared: Prepared, { data, acl }: CreateRequest, changes: MultiContext): MultiPart[] | null {
+  private claims(
+    queue: ServedQueue,
+    prepared: Prepared,
+    { data, acl }: CreateRequest,
+    changes: MultiContext,
+  ): MultiPart[] | null {
     const request = data && parseClaimRequest(utf8Read(data, 0, data.length))
     if (request === null) return null
     const { paths, tree } = queue
@@ -156,7 +161,8 @@ export class QueueRewriter {
     if (settings === null) return []
     const room = roomOf(settings)
     let count = Math.min(request.terms.count, room.count)
-    while (count > 1 && tree.quotas.check(`${paths.claims}/`, 0, QUOTA_SHARES * count + QUOTA_RESERVE).code !== ErrorCode.OK) count >>= 1
+    while (count > 1 && tree.quotas.check(`${paths.claims}/`, 0, QUOTA_SHARES * count + QUOTA_RESERVE).code !== ErrorCode.OK)
+      count >>= 1
     const mark = utf8Bytes(request.text)
     const ownBytes = (acl ?? []).reduce((sum, { id }) => sum + 32 + (id?.length ?? 0), CLAIM_BYTES + mark.length)
     const parts: MultiPart[] = []

@@ -17,9 +17,9 @@ import { hasHiddenPasswords, lastingAcl } from '../../nodes/existing-acl.ts'
 import { unlessAborted } from '../../session/cancellation.ts'
 import { retryAcrossSessions } from '../../session/retry.ts'
 import { WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
-import type { QueueExtension } from '../queue-extension.ts'
 import { deduplicationKeyPrefix, type EntryName, jobIdOf, parseEntryName, retryEntryName } from '../entry-name.ts'
 import { EntryWriter } from '../put/entry-writer.ts'
+import type { QueueExtension } from '../queue-extension.ts'
 import { withFreedQuota } from '../quota-reserve.ts'
 
 /** Selects jobs to cancel: one by its id or by the path that `put` returned, or all with a deduplication key. */
@@ -110,7 +110,11 @@ async function selectEntries(queue: JobQueue, jobs: NonNullable<JobSelector>, si
 }
 
 /** Follows an entry through its retries, and through `endDelay`, which can change its rank. */
-async function presentEntry(queue: QueueLocation, { name, firstName }: EntryName, signal: AbortSignal): Promise<EntryName | null> {
+async function presentEntry(
+  queue: QueueLocation,
+  { name, firstName }: EntryName,
+  signal: AbortSignal,
+): Promise<EntryName | null> {
   const entries = await lookUp(queue, 'id', jobIdOf(name), signal)
   const isSame = (other: EntryName): boolean => layouts.withRank(other.firstName, 0) === layouts.withRank(firstName, 0)
   return entries.find((other) => other.name === name) ?? entries.find(isSame) ?? null

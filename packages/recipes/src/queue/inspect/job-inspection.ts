@@ -6,13 +6,13 @@ import { releaseLeaseOnDispose } from '../../lock/lease.ts'
 import { childPath, readNode } from '../../nodes/directory.ts'
 import { unlessAborted, type WaitOptions, withRecipeTimeout } from '../../session/cancellation.ts'
 import { retryAcrossSessions } from '../../session/retry.ts'
-import { QueueExtension } from '../queue-extension.ts'
-import { findEntry } from './cancel-jobs.ts'
 import { type EntryName, jobIdOf, parseEntryName } from '../entry-name.ts'
 import { EntryQueue, type Job } from '../entry-queue.ts'
 import { type Failure, failureReasonPath, readFailure, sweepFailureReasons } from '../failure-reasons.ts'
-import { type JobState, jobStateOf, type ListedJob, pagesOf, readListedJob, type Steps, stepsOf } from './job-listing.ts'
+import { QueueExtension } from '../queue-extension.ts'
 import type { TakenEntry } from '../take/taken-entry.ts'
+import { findEntry } from './cancel-jobs.ts'
+import { type JobState, jobStateOf, type ListedJob, pagesOf, readListedJob, type Steps, stepsOf } from './job-listing.ts'
 
 /** The jobs of a queue, by state. */
 export interface JobCounts {

@@ -109,7 +109,9 @@ export async function* pagesOf<T>(
   let after = first
   let zxid: number | null = null
   do {
-    const page: checks.queues.JobQueries['page']['answer'] = await step((signal) => extension.ask({ ...query, after, zxid }, signal))
+    const page: checks.queues.JobQueries['page']['answer'] = await step((signal) =>
+      extension.ask({ ...query, after, zxid }, signal),
+    )
     const entries = page.names.flatMap((name) => parseEntryName(name) ?? [])
     for (let start = 0; start < entries.length; start += PAGE) yield entries.slice(start, start + PAGE)
     ;({ next: after, zxid } = page)

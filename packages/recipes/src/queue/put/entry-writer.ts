@@ -39,8 +39,8 @@ import {
 } from '../../session/retry.ts'
 import { markMaybeApplied } from '../../session/write-outcome-tracker.ts'
 import { BACKLOG_TESTED_MAX, warnIfQueueTooLong } from '../backlog-cache.ts'
-import { QueueExtension } from '../queue-extension.ts'
 import { ClientWaitQueue, type Waiter } from '../client-wait-queue.ts'
+import { QueueExtension } from '../queue-extension.ts'
 import { nodeQuotaAboveReserve, quotaErrorForPut, remainingNodeQuota } from '../quota-reserve.ts'
 
 /** A new entry. */
@@ -237,7 +237,10 @@ export class EntryWriter {
   /** Looks up the entries that had the keys. If one has ended since, its key is free, so the put is made again. Never rejects. */
   async #settleDuplicates(batch: readonly PendingEntry[]): Promise<void> {
     try {
-      const present = await this.#find('key', batch.flatMap(({ key }) => key ?? []))
+      const present = await this.#find(
+        'key',
+        batch.flatMap(({ key }) => key ?? []),
+      )
       for (const { key, resolve } of batch) if (present.has(key)) resolve(present.get(key) ?? null)
       const rest = batch.filter(({ key }) => !present.has(key))
       if (rest.length > 0) await this.#settle(rest, null)
@@ -252,7 +255,10 @@ export class EntryWriter {
       const size = stat?.numChildren ?? 0
       if (size > BACKLOG_TESTED_MAX && !(await this.#hasExtension())) warnIfQueueTooLong(this.#zk, this.#entries, size)
     }
-    this.#zk.exists(this.#entries).then(check).catch(() => undefined)
+    this.#zk
+      .exists(this.#entries)
+      .then(check)
+      .catch(() => undefined)
   }
 
   async #hasExtension(): Promise<boolean> {
@@ -380,7 +386,10 @@ export class EntryWriter {
       )
       keysVersion = stat?.version ?? 0
       // Keep this a round trip of its own. A producer that saved it would win every race against those that wait for their turn.
-      present = await this.#find('key', batch.flatMap(({ key }) => key ?? []))
+      present = await this.#find(
+        'key',
+        batch.flatMap(({ key }) => key ?? []),
+      )
     }
     const keys = new Set(present.keys())
     const added = batch.filter(({ key }) => key === null || (!keys.has(key) && keys.add(key)))
@@ -439,7 +448,10 @@ export class EntryWriter {
     // Without the receipt, missing entries are ambiguous: they were never added, or all have been consumed.
     if (!isAdded && own.size === 0) throw refusal
     // The leader may have found a key taken.
-    const others = await this.#find('key', batch.flatMap(({ key }, at) => (own.has(ids[at] ?? '') ? [] : (key ?? []))))
+    const others = await this.#find(
+      'key',
+      batch.flatMap(({ key }, at) => (own.has(ids[at] ?? '') ? [] : (key ?? []))),
+    )
     return batch.map(({ key }, at) => own.get(ids[at] ?? '') ?? others.get(key) ?? null)
   }
 

@@ -13,15 +13,15 @@ import { Cancellation, pause, unlessAborted, untilAborted } from '../../session/
 import { combineAbortSignals, isCausedByAbort } from '../../session/lease-loss-signal.ts'
 import { isClientTerminated, isQuotaOrMemoryError, isSessionExpiredError } from '../../session/retry.ts'
 import { runWithTimeLimit, TIME_LIMIT_RULE } from '../../session/time-limit.ts'
-import { QUEUE_OPTION_HINTS } from './attempts.ts'
-import { settlesWithin } from '../client-wait-queue.ts'
-import { CrashIsolation, type QueueSettings } from './crash-isolation.ts'
-import { RANK_MAX } from '../entry-name.ts'
 import type { QueueListing } from '../backlog-cache.ts'
-import type { ConsumerSlots } from './taker-states.ts'
-import { giveBackDelayOf, isAbortBy } from './give-back-error.ts'
+import { settlesWithin } from '../client-wait-queue.ts'
+import { RANK_MAX } from '../entry-name.ts'
 import { mayBeAtCountQuota } from '../quota-reserve.ts'
+import { QUEUE_OPTION_HINTS } from './attempts.ts'
+import { CrashIsolation, type QueueSettings } from './crash-isolation.ts'
+import { giveBackDelayOf, isAbortBy } from './give-back-error.ts'
 import { logFieldsOf, type TakenEntry } from './taken-entry.ts'
+import type { ConsumerSlots } from './taker-states.ts'
 
 /** One attempt at a job. */
 export interface JobContext extends Pick<TakenEntry, 'id' | 'path' | 'attempt' | 'fencingToken'> {

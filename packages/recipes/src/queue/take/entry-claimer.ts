@@ -19,15 +19,21 @@ import { NodeLease } from '../../lock/node-lease.ts'
 import { ensureDirectory, nodeNameOf, parentPathOf, readNode, rootClientOf } from '../../nodes/directory.ts'
 import { handlerBackoffMs } from '../../session/background-loop.ts'
 import { Cancellation, EventLoopTurn, unlessAborted, untilDoneOrAborted } from '../../session/cancellation.ts'
-import { backOffUntilConnected, isQuotaOrMemoryError, isSessionExpiredError, isTransientError, retryInSession } from '../../session/retry.ts'
+import {
+  backOffUntilConnected,
+  isQuotaOrMemoryError,
+  isSessionExpiredError,
+  isTransientError,
+  retryInSession,
+} from '../../session/retry.ts'
 import { untilDoneOrSessionMayHaveExpired } from '../../session/session-monitor.ts'
 import { type WatchedValue, watchValue } from '../../session/shared-watch.ts'
 import type { ContenderNode } from '../../wait-queue/contender-node.ts'
-import { countJobAttempt } from './attempts.ts'
 import type { Waiter } from '../client-wait-queue.ts'
 import { type EntryName, parseEntryName } from '../entry-name.ts'
 import { failureReasonPath, readFailure } from '../failure-reasons.ts'
 import { nodeQuotaAboveReserve, reclaimQuota, remainingNodeQuota, withQuotaAdvice } from '../quota-reserve.ts'
+import { countJobAttempt } from './attempts.ts'
 import { logFieldsOf, type SourceQueue, TakenEntry } from './taken-entry.ts'
 
 /** How long a cancelled call waits for its claim to be released. The limit covers a hung server. */
@@ -140,7 +146,11 @@ export class EntryClaimer {
   }
 
   /** Adds a slot for each claim that the leader has made. Rejects only if it has made none. */
-  async #askLeader(terms: checks.queues.WorkerTerms, look: (mark: string) => Promise<readonly checks.HeldJob[]>, slots: Slot[]): Promise<void> {
+  async #askLeader(
+    terms: checks.queues.WorkerTerms,
+    look: (mark: string) => Promise<readonly checks.HeldJob[]>,
+    slots: Slot[],
+  ): Promise<void> {
     const [zk, hooks] = [this.#zk, checks.hooksOf(this.#zk)]
     const [mark, { sessionId }] = [makeUuid(zk.runtime.random), zk]
     const [claiming, looking] = await Promise.allSettled([
@@ -415,11 +425,24 @@ export class EntryClaimer {
   }
 
   #leaseOf({ claimPath, name }: Slot, sessionId: bigint, czxid: bigint, changed: Promise<void> | null): NodeLease {
-    return new NodeLease({ zk: this.#zk, path: claimPath, name: name.name, options: this.#nodeOptions, sessionId, czxid, changed })
+    return new NodeLease({
+      zk: this.#zk,
+      path: claimPath,
+      name: name.name,
+      options: this.#nodeOptions,
+      sessionId,
+      czxid,
+      changed,
+    })
   }
 
   /** Puts a claimed entry into its slot. Returns a promise only if that needs further requests. */
-  #fill(slot: Slot, claim: NodeLease, read: PromiseSettledResult<Pick<NodeValue, 'data' | 'stat'> | null>, isCounted: boolean): Promise<void> | null {
+  #fill(
+    slot: Slot,
+    claim: NodeLease,
+    read: PromiseSettledResult<Pick<NodeValue, 'data' | 'stat'> | null>,
+    isCounted: boolean,
+  ): Promise<void> | null {
     if (read.status === 'rejected') slot.state = { error: read.reason }
     if (read.status === 'rejected' || read.value === null) return claim.release()
     const { name, path } = slot

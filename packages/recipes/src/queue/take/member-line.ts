@@ -74,7 +74,10 @@ export class LinePlace implements Disposable {
   }
 
   static #wake({ places }: Line, count: number, by: 'member' | 'neighbour'): void {
-    for (const place of places.values().filter((each) => each.#wokenBy === null).take(count)) {
+    for (const place of places
+      .values()
+      .filter((each) => each.#wokenBy === null)
+      .take(count)) {
       place.#wokenBy = by
       place.#onWake()
     }

@@ -82,7 +82,8 @@ export class NamedClaims {
     let choice = await chooseNow()
     isolation?.noteDeferred(choice.deferred)
     if (choice.jobs.length === 0 && choice.deferred.length > 0) return { finding: 'deferred' }
-    if (choice.jobs.length === 0) return { finding: 'none', delayMs: Math.min(choice.nextMs, terms.nextMs) - zk.runtime.clock.nowMs() }
+    if (choice.jobs.length === 0)
+      return { finding: 'none', delayMs: Math.min(choice.nextMs, terms.nextMs) - zk.runtime.clock.nowMs() }
     // Servers send events before later replies, so the watched settings are as new as the choice.
     const [isPaused, isLimited] = await Promise.all([pause.isInEffect(signal), limits.areSet(signal)])
     if (isPaused) return { finding: 'paused' }

@@ -22,13 +22,16 @@ import type { NodeLease } from '../../lock/node-lease.ts'
 import { childPath, ensureDirectory, parentPathOf } from '../../nodes/directory.ts'
 import { hasHiddenPasswords, lastingAcl, nearestAcl } from '../../nodes/existing-acl.ts'
 import { GuardedEphemeralWrite } from '../../nodes/guarded-write.ts'
-import { awaitCleanup, type CleanupOptions, unlessAborted, type WaitOptions, withCancellation } from '../../session/cancellation.ts'
+import {
+  awaitCleanup,
+  type CleanupOptions,
+  unlessAborted,
+  type WaitOptions,
+  withCancellation,
+} from '../../session/cancellation.ts'
 import { backOffUntilConnected, isSessionExpiredError, isTransientError, retryInSession } from '../../session/retry.ts'
 import { untilDoneOrSessionMayHaveExpired } from '../../session/session-monitor.ts'
 import { markMaybeApplied, WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
-import type { Acknowledgements } from './acknowledgements.ts'
-import type { JobAttempt } from './attempts.ts'
-import type { QueueSettings } from './crash-isolation.ts'
 import {
   type EntryName,
   entryNameBeforeFailure,
@@ -38,9 +41,12 @@ import {
   RANK_MAX,
   retryEntryName,
 } from '../entry-name.ts'
-import type { WorkerTerms } from './worker-terms.ts'
 import { type Failure, failureReasonPath, maybeSweepFailureReasons } from '../failure-reasons.ts'
 import { hasQuotaForFailureReason, mayBeAtCountQuota, reclaimQuota, withQuotaAdvice } from '../quota-reserve.ts'
+import type { Acknowledgements } from './acknowledgements.ts'
+import type { JobAttempt } from './attempts.ts'
+import type { QueueSettings } from './crash-isolation.ts'
+import type { WorkerTerms } from './worker-terms.ts'
 
 /** The queue of an entry. */
 export interface SourceQueue extends QueueSettings {

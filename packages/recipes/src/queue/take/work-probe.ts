@@ -90,7 +90,8 @@ export class EntryProbe implements WorkProbe {
     const { jobs, nextMs } = chooseFromListing(this.#queue, [backlog, claims], terms.of(1, null))
     this.#balances = balances
     // Cache the due time only if the listing agrees with the Stats' child counts: an entry may have been claimed between the reads.
-    this.#dueMs = jobs.length === 0 && backlog.size - (claims?.length ?? 0) === unclaimedCount ? Math.min(nextMs, terms.nextMs) : 0
+    this.#dueMs =
+      jobs.length === 0 && backlog.size - (claims?.length ?? 0) === unclaimedCount ? Math.min(nextMs, terms.nextMs) : 0
     return jobs.length > 0 && !(await this.#isAtLimit())
   }
 

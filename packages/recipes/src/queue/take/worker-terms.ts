@@ -43,7 +43,9 @@ export class WorkerTerms {
   get fitRequest(): boolean {
     const names = this.#passedOver
     if (names.size === 0) return true
-    return names.size <= queues.TERMS_LIST_MAX && names.keys().reduce((sum, name) => sum + name.length, 0) < queues.QUEUE_BYTES_MAX / 4
+    return (
+      names.size <= queues.TERMS_LIST_MAX && names.keys().reduce((sum, name) => sum + name.length, 0) < queues.QUEUE_BYTES_MAX / 4
+    )
   }
 
   /** When the next skipped entry may be taken again, or Infinity. */
