@@ -15,7 +15,7 @@ export { asError, callAndLogFailure, inspected, messageOf } from './callback-err
 export { expectingErrors, withCallerFrames } from './caller-stack.ts'
 export { pinAdvice, untilPinned } from './calls/pin-refusals.ts'
 export { withoutFrames } from './errors.ts'
-export type { GrantedJob, HeldJob, QueueReading } from './operations/queue-operations.ts'
+export type { Grant, HeldJob, QueueReading } from './operations/queue-operations.ts'
 export { type FoundNode, hooksOf, THROWS_IF_TOO_LARGE_OPTION, WITHOUT_PINS_OPTION, type WriteGuard } from './recipe-hooks.ts'
 export { copyForTestSnapshot, withJson } from './to-json.ts'
 export { loggerOf, warnOfIncident } from './warning-logger.ts'

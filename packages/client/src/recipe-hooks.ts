@@ -4,7 +4,7 @@ import type { Acl } from '@tskeeper/protocol'
 import type { ClaimRequest, JobQuery, Look } from '@tskeeper/protocol/queues'
 import type { DataInput } from './data-encoding.ts'
 import type { ZooKeeperError } from './errors.ts'
-import type { GrantedJob, QueueReading } from './operations/queue-operations.ts'
+import type { Grant, QueueReading } from './operations/queue-operations.ts'
 import type { OperationOptions } from './options.ts'
 import type { AclValue, CreatedNode } from './results.ts'
 import type { Stat } from './stat.ts'
@@ -70,7 +70,9 @@ interface LockRequests {
 /** The requests of the queue extension. `entries` is a queue's directory of entries, whose path is known to be valid. */
 interface QueueRequests {
   readQueue<Answer>(entries: string, read: JobQuery | Look): Promise<QueueReading<Answer>>
-  claimJobs(entries: string, request: ClaimRequest, acl: readonly Acl[]): Promise<GrantedJob[]>
+  claimJobs(entries: string, request: ClaimRequest, acl: readonly Acl[]): Promise<Grant>
+  /** Deletes jobs and their claims in one transaction. */
+  deleteAll(paths: readonly string[], guard: WriteGuard): Promise<void>
   /**
    * Calls `wake` once, when the member wakes this client's place in the line at `path`, or the connection ends. The returned function
    * cancels that, and with `isLeaving` also tells the member.
@@ -129,6 +131,7 @@ const NEEDED: Readonly<Record<Exclude<keyof RecipeHooks, 'addsPins'>, true>> = {
   quotaRoom: true,
   readQueue: true,
   claimJobs: true,
+  deleteAll: true,
   listenInLine: true,
 }
 

@@ -13,6 +13,8 @@ const decoder = new TextDecoder()
 
 /** Longest ASCII string, in bytes, that is decoded here; beyond it the platform is faster. */
 const SHORT_LENGTH_MAX = 128
+/** The same for encoding. */
+const ENCODED_LENGTH_MAX = 64
 
 /** A reusable array of character codes for each length. Appending characters instead would allocate a rope node for each. */
 const codesByLength: (number[] | undefined)[] = Array.from({ length: SHORT_LENGTH_MAX + 1 })
@@ -35,6 +37,7 @@ export function utf8Length(text: string): number {
 /** Writes `text` as UTF-8 at `offset`; returns the bytes written. There must be space for `utf8Length(text)`. */
 export function utf8Write(text: string, bytes: Uint8Array, offset: number): number {
   const length = text.length
+  if (length > ENCODED_LENGTH_MAX) return encoder.encodeInto(text, bytes.subarray(offset)).written
   for (let i = 0; i < length; i++) {
     const unit = text.charCodeAt(i)
     if (unit >= 0x80) return i + encoder.encodeInto(text.slice(i), bytes.subarray(offset + i)).written
@@ -69,6 +72,9 @@ export function utf8Bytes(text: string): Uint8Array {
 }
 
 function decodeWithPlatform(bytes: Uint8Array, start: number, end: number): string {
+  // The halves of a CESU-8 pair decode as U+FFFD, so a text without one needs no search for them.
+  const whole = decodeSegment(bytes, start, end)
+  if (!whole.includes('\ufffd')) return whole
   let text = ''
   let segmentStart = start
   for (let i = start; i + 6 <= end; i++) {

@@ -1,18 +1,19 @@
 // The requests of the queue extension: see the protocol's `queue-extension.ts`.
 
-import { type Acl, CreateMode, ErrorCode, Op, readMultiHeader, STAT_SIZE } from '@tskeeper/protocol'
-import { ATTEMPT_NODE, CLAIMS_DIRECTORY } from '@tskeeper/protocol/layouts'
+import { type Acl, ByteReader, baseName, CreateMode, ErrorCode, Op, readMultiHeader, STAT_SIZE } from '@tskeeper/protocol'
+import { CLAIMS_DIRECTORY } from '@tskeeper/protocol/layouts'
 import { CLAIM_REQUEST_NAME, type ClaimRequest, QUEUE_MARKER, type QueueReply } from '@tskeeper/protocol/queues'
 import { encodeText } from '../data-encoding.ts'
 import { readStat, type Stat } from '../stat.ts'
 import { type MultiOp, multi, transactionError } from './multi-operations.ts'
 import type { Operation } from './operation.ts'
 
-/** A job that the leader has claimed for this session. */
-export interface GrantedJob {
-  readonly name: string
-  /** Whether the claim has counted the attempt in the entry's Stat. */
-  isCounted: boolean
+/** The jobs that the leader has claimed for this session. */
+export interface Grant {
+  /** For each, whether the claim has counted the attempt in the entry's Stat. */
+  readonly areCounted: readonly boolean[]
+  /** Decoded on demand, because the look behind the claim usually brings them. */
+  names(): string[]
 }
 
 /** A claim of this session, with its entry. */
@@ -44,13 +45,14 @@ export const readQueue: Operation<{ readonly read: object; readonly bytesMax: nu
     input.position += STAT_SIZE
     const reply = JSON.parse(input.readString() ?? '')
     const held: HeldJob[] = []
-    for (let left = input.readCount(STAT_SIZE); left > 0; left--) {
-      const [name, czxid] = [input.readString() ?? '', input.readLong()]
+    const czxid = input.remaining() > 0 ? input.readLong() : 0n
+    for (const name of reply.answer?.held ?? [])
       held.push({ name, czxid, data: input.readBuffer() ?? new Uint8Array(0), stat: readStat(input) })
-    }
     return { reply, held }
   },
 }
+
+const MULTI = { op: multi.op, name: multi.name, isWrite: true, watchKind: null, resultIfMissing: undefined, encode: multi.encode }
 
 /** The two operations of a claim. `entries` is the directory of entries, and `chroot` the client's. */
 export function claimOps(chroot: string, entries: string, request: ClaimRequest, acl: readonly Acl[]): MultiOp[] {
@@ -63,26 +65,35 @@ export function claimOps(chroot: string, entries: string, request: ClaimRequest,
 }
 
 /** Its results are those of the rewritten transaction. So the `failedIndex` of its error means nothing. */
-export const claimJobs: Operation<readonly MultiOp[], GrantedJob[]> = {
-  op: multi.op,
-  name: multi.name,
-  isWrite: true,
-  watchKind: null,
-  resultIfMissing: undefined,
-  encode: multi.encode,
+export const claimJobs: Operation<readonly MultiOp[], Grant> = {
+  ...MULTI,
   decode: (input, { body }) => {
-    const [jobs, codes]: [GrantedJob[], number[]] = [[], []]
-    for (let header = readMultiHeader(input); !header.done; header = readMultiHeader(input)) {
+    const [begin, codes] = [input.position, [] as number[]]
+    const [starts, areCounted] = [[] as number[], [] as boolean[]]
+    // Each job has the create of its claim, and then a check, or the create and the delete that count the attempt.
+    for (let header = readMultiHeader(input), isClaim = true; !header.done; header = readMultiHeader(input)) {
       if (header.type === Op.error) codes.push(input.readInt())
       else if (header.type === Op.setData) readStat(input)
-      else if (header.type === Op.create) {
-        const path = input.readString() ?? ''
-        const [name, last] = [path.slice(path.lastIndexOf('/') + 1), jobs.at(-1)]
-        if (name === ATTEMPT_NODE && last !== undefined) last.isCounted = true
-        else jobs.push({ name, isCounted: false })
+      else if (header.type !== Op.create) {
+        if (!isClaim) areCounted.push(header.type === Op.delete)
+        isClaim = true
+      } else {
+        if (isClaim) starts.push(input.position - begin)
+        isClaim = false
+        input.readSlice()
       }
     }
     if (codes.length > 0) throw transactionError(codes.filter((code) => code !== ErrorCode.OK).slice(0, 1), body)
-    return jobs
+    const results = new Uint8Array(input.bytes.subarray(begin, input.position))
+    const nameAt = (start: number): string => baseName(new ByteReader(results.subarray(start)).readString() ?? '')
+    return { areCounted, names: () => starts.map(nameAt) }
+  },
+}
+
+/** A transaction of deletes, whose results say nothing unless it fails. */
+export const deleteAll: Operation<readonly MultiOp[], void> = {
+  ...MULTI,
+  decode: (input, request) => {
+    if (input.view.getInt32(input.position) === Op.error) multi.decode(input, request)
   },
 }

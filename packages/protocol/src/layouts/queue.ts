@@ -76,7 +76,8 @@ export function nameBeforeFailure({ firstName }: EntryName): string | null {
  */
 export function jobIdOf(path: string): string {
   const name = path.slice(path.lastIndexOf('/') + 1)
-  return /_c_([\da-f-]{36})-/.exec(name)?.[1] ?? name
+  const at = name.search(/_c_[\da-f-]{36}-/)
+  return at < 0 ? name : name.slice(at + 3, at + 39)
 }
 
 /** Whether a text can be a result of `jobIdOf`. */

@@ -17,11 +17,6 @@ import { SortedList } from './sorted-list.ts'
 class EntryTable {
   readonly #entries = new Map<string, EntryName | Map<string, EntryName>>()
 
-  get(text: string, name: string): EntryName | undefined {
-    const found = this.#entries.get(text)
-    return found instanceof Map ? found.get(name) : found?.name === name ? found : undefined
-  }
-
   all(text: string): Iterable<EntryName> {
     const found = this.#entries.get(text)
     return found instanceof Map ? found.values() : found === undefined ? [] : [found]
@@ -54,6 +49,7 @@ export class JobIndex {
   /** The entries that keep failing, as far as `advance` has reached them. Two orders, because all types of queue at a path share an index. */
   readonly repeatersByTime: SortedList<EntryName> = new SortedList(compareRetries)
   readonly repeatersByRank: SortedList<EntryName> = new SortedList(compareRepeaters)
+  readonly #byName = new Map<string, EntryName>()
   readonly #byId = new EntryTable()
   readonly #byKey = new EntryTable()
   readonly #claims = new Set<string>()
@@ -65,7 +61,7 @@ export class JobIndex {
   }
 
   get(name: string): EntryName | undefined {
-    return this.#byId.get(lastingIdOf(name), name)
+    return this.#byName.get(name)
   }
 
   /** For one of kazoo's entries, it also finds the names that retries have given it. */
@@ -82,35 +78,42 @@ export class JobIndex {
     return this.#claims.has(name)
   }
 
-  /** Ignores a known name, and one that is no entry's. */
-  add(name: string): void {
-    const entry = this.get(name) === undefined ? parseEntryName(name) : null
-    if (entry === null) return
+  /** Returns false for a known name, and for one that is no entry's. */
+  add(name: string): boolean {
+    const entry = this.#byName.has(name) ? null : parseEntryName(name)
+    if (entry === null) return false
+    this.#byName.set(name, entry)
     this.#enter(entry, 'add')
     this.nameLength += name.length
+    return true
   }
 
-  delete(name: string): void {
-    const entry = this.get(name)
-    if (entry === undefined) return
+  /** Returns whether the name was known. */
+  delete(name: string): boolean {
+    const entry = this.#byName.get(name)
+    if (entry === undefined) return false
+    this.#byName.delete(entry.name)
     this.#enter(entry, 'delete')
     this.nameLength -= name.length
+    return true
   }
 
-  /** Records that a claim exists or not. Its entry need not. */
-  setClaim(name: string, isClaimed: boolean): void {
-    if (this.#claims.has(name) === isClaimed) return
-    const entry = this.get(name)
+  /** Records that a claim exists or not, and returns whether that is new. Its entry need not exist. */
+  setClaim(name: string, isClaimed: boolean): boolean {
+    const { size } = this.#claims
     this.#claims[isClaimed ? 'add' : 'delete'](name)
-    if (entry === undefined) return
-    this.#sort(entry, !isClaimed, 'delete')
-    this.#sort(entry, isClaimed, 'add')
+    const entry = size === this.#claims.size ? null : this.#byName.get(name)
+    if (entry) {
+      this.#sort(entry, !isClaimed, 'delete')
+      this.#sort(entry, isClaimed, 'add')
+    }
+    return entry !== null
   }
 
   /** Replaces the entries with those in a listing of their directory. */
   setEntries(names: readonly string[]): void {
     const listed = new Set(names)
-    for (const { name } of [...this.free.from(), ...this.running.from()]) if (!listed.has(name)) this.delete(name)
+    for (const name of this.#byName.keys()) if (!listed.has(name)) this.delete(name)
     for (const name of names) this.add(name)
   }
 

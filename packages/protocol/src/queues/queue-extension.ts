@@ -12,9 +12,9 @@
 // A read is an `exists` of `<queue>/entries` with a suffix. Other servers answer with the Stat alone, or with NO_NODE.
 //
 //   request   path | false | int QUEUE_MARKER | int bytesMax | string: a `JobQuery` or a `Look` as JSON
-//   reply     68 zeros | string: a `QueueReply` as JSON | int count | count * (string name | long czxid | buffer data | Stat)
+//   reply     68 zeros | string: a `QueueReply` as JSON | [long czxid | (buffer data | Stat) ...]
 //
-// The list has the claims that a `Look` asks for, each with its czxid and its entry.
+// The last part has the czxid and the entries of the claims that an `Outlook` names.
 
 import type { ByteReader } from '../byte-reader.ts'
 import type { Choice, WorkerTerms } from './job-choice.ts'
@@ -46,6 +46,8 @@ export interface Look {
 }
 
 export interface Outlook extends Pick<Choice, 'jobs' | 'deferred'> {
+  /** The names of the session's new claims, as far as their entries fit into the reply. */
+  readonly held: readonly string[]
   /** The number of entries. */
   readonly size: number
   readonly hasClaimsDirectory: boolean

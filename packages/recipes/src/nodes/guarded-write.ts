@@ -19,9 +19,11 @@ export interface EphemeralNodeIdentity {
 export class GuardedEphemeralWrite {
   readonly #zk: ZooKeeper
   readonly #node: EphemeralNodeIdentity
-  #isFirst = true
+  #isFirst: boolean
 
-  constructor(zk: ZooKeeper, node: EphemeralNodeIdentity) {
+  /** Only a first attempt may skip the read of the node. */
+  constructor(zk: ZooKeeper, node: EphemeralNodeIdentity, isFirst = true) {
+    this.#isFirst = isFirst
     this.#zk = zk
     this.#node = node
   }

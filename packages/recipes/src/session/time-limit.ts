@@ -22,11 +22,8 @@ export async function runWithTimeLimit(
   timeoutMs: number | undefined,
   handler: (signalOf: () => AbortSignal) => unknown,
 ): Promise<void> {
-  using limit = cancellationOf(
-    zk,
-    `the job, limited to ${timeoutMs} ms,`,
-    timeoutMs === undefined ? {} : { deadlineMs: timeoutMs },
-  )
+  const limit =
+    timeoutMs === undefined ? null : cancellationOf(zk, `the job, limited to ${timeoutMs} ms,`, { deadlineMs: timeoutMs })
   let ending = null as ReturnType<typeof combineAbortSignals> | null
   let isRunning = true
   const signalOf = (): AbortSignal => {
@@ -37,14 +34,17 @@ export async function runWithTimeLimit(
   }
   // Create the signal now, so that it records whether the timeout or the loss of the lease came first.
   if (limit !== null) signalOf()
-  using gracePeriod = limit && gracePeriodAfter(zk, limit.signal)
+  const gracePeriod = limit && gracePeriodAfter(zk, limit.signal)
   try {
     await unlessAborted(gracePeriod?.signal ?? null, Promise.resolve(handler(signalOf)))
   } catch (error) {
     if (!isCausedByAbort(error, signalOf()) || error === gracePeriod?.signal.reason) throw error
   } finally {
     isRunning = false
+    // Not `using`, which the compiler's output makes slower than an empty job.
     ending?.[Symbol.dispose]()
+    gracePeriod?.[Symbol.dispose]()
+    limit?.[Symbol.dispose]()
   }
   // Throw if the signal was aborted, because the handler may have returned early without finishing its work.
   if (ending !== null || lease.isOver !== false) signalOf().throwIfAborted()

@@ -12,7 +12,7 @@ import { WorkerLine } from './worker-line.ts'
 
 /** The approximate heap bytes of an empty index, and of a name besides twice its length. */
 const QUEUE_BYTES = 4096
-const NAME_BYTES = 220
+const NAME_BYTES = 240
 /** An index is dropped after it has been unused this long. A large one stays longer, because its next user would wait for the build. */
 const UNUSED_MS = 120_000
 const UNUSED_MS_PER_ENTRY = 10
@@ -103,9 +103,7 @@ export class QueueIndexes implements TreeChangeListener {
       if (directory === 'queue') continue
       const { index } = use.queue
       const name = use.queue.nameOf(directory, node)
-      if (!has(use.queue, directory, name)) continue
-      if (directory === 'entries') index.delete(name)
-      else index.setClaim(name, false)
+      if (!(directory === 'entries' ? index.delete(name) : index.setClaim(name, false))) continue
       use.bytes -= bytesOf(name)
       this.bytes -= bytesOf(name)
     }
@@ -157,10 +155,7 @@ export class QueueIndexes implements TreeChangeListener {
     const { queue } = use
     if (use.bytes === 0) return false
     const name = queue.nameOf(directory, node)
-    if (has(queue, directory, name)) return true
-    if (directory === 'entries') queue.index.add(name)
-    else queue.index.setClaim(name, true)
-    if (!has(queue, directory, name)) return true
+    if (!(directory === 'entries' ? queue.index.add(name) : queue.index.setClaim(name, true))) return true
     if (!queue.isReady) queue.index.advance(this.deps.runtime.clock.nowMs(), 1)
     if (this.empty.size > 0) this.empty.delete(use)
     use.bytes += bytesOf(name)
@@ -213,10 +208,6 @@ export class QueueIndexes implements TreeChangeListener {
 }
 
 const NO_USES: readonly never[] = []
-
-function has({ index }: ServedQueue, directory: Directory, name: string): boolean {
-  return directory === 'entries' ? index.get(name) !== undefined : index.isClaimed(name)
-}
 
 function bytesOf(name: string): number {
   return NAME_BYTES + 2 * name.length

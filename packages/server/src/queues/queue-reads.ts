@@ -23,9 +23,18 @@ import { isEntriesPath, SCAN_MAX, type ServedQueue } from './served-queue.ts'
 
 const NO_STAT = new Uint8Array(NodeField.STAT_BYTES)
 const NO_JOBS = new JobIndex()
-const NO_OUTLOOK: Outlook = { jobs: [], deferred: [], size: 0, hasClaimsDirectory: true, hasInvalidLimits: false }
+const NO_OUTLOOK: Outlook = { jobs: [], deferred: [], held: [], size: 0, hasClaimsDirectory: true, hasInvalidLimits: false }
 /** A claim's bytes in a reply, besides its name and data. */
 const CLAIM_BYTES = 16 + NodeField.STAT_BYTES
+
+/** The claims of one transaction, and their entries. */
+interface Held {
+  readonly czxid: number
+  readonly names: string[]
+  readonly entries: number[]
+}
+
+const NOTHING_HELD: Held = { czxid: 0, names: [], entries: [] }
 
 /** `input` is behind the marker. Appends the body of the reply, and returns its error code. */
 export function answerQueueRead(
@@ -46,32 +55,41 @@ export function answerQueueRead(
   // Only a worker that waits needs anything kept for a missing directory.
   const queue = directory === 0 && !(read.kind === 'look' && read.waits) ? null : queues.open(entries)
   let reply: QueueReply<unknown>
-  let held: readonly number[] = []
+  let held: Held = NOTHING_HELD
   if (typeof queue === 'string') reply = queue
   else if (read.kind === 'page' && queue !== null) reply = { answer: page(queue, read, queues.database.lastZxid, bytesMax) }
   else if (read.kind !== 'look') reply = { answer: answerQuery(queue?.index ?? NO_JOBS, read, SCAN_MAX, bytesMax) }
   else if (queue === null) reply = { answer: NO_OUTLOOK }
   else {
-    held = read.mark === null ? [] : newestClaims(queue, connection, claims, read.mark)
-    reply = { answer: look(queues, queue, connection, { ...read, waits: read.waits && held.length === 0 }, claims) }
+    const own = read.mark === null ? [] : newestClaims(queue, connection, claims, read.mark)
+    held = entriesOf(queue, own, isHidden, bytesMax)
+    const outlook = look(queues, queue, connection, { ...read, waits: read.waits && own.length === 0 })
+    reply = { answer: { ...outlook, held: held.names, hasClaimsDirectory: claims !== 0 } satisfies Outlook }
   }
   out.writeBytes(NO_STAT)
   out.writeString(JSON.stringify(reply))
-  const countAt = out.position
-  out.writeInt(0)
-  for (const [index, claim] of held.entries()) {
-    const name = (queue as ServedQueue).nameOf('claims', claim)
-    const entry = (queue as ServedQueue).find(queue as ServedQueue, 'entries', name)
-    // The client reads the rest in the ordinary way, which also gives it the right errors.
-    if (entry === 0 || isHidden(entry) || isHidden(claim)) break
-    if (out.position - countAt + CLAIM_BYTES + name.length + tree.nodes.getInt(entry, NodeField.DATA_LENGTH) > bytesMax) break
-    out.writeString(name)
-    out.writeNumber(tree.nodes.getNumber(claim, NodeField.CZXID))
+  if (held.entries.length > 0) out.writeNumber(held.czxid)
+  for (const entry of held.entries) {
     tree.nodes.writeData(entry, out)
     tree.nodes.writeStat(entry, out)
-    out.view.setInt32(countAt, index + 1)
   }
   return ErrorCode.OK
+}
+
+/** Stops at the first entry that does not fit or may not be read. The client reads the rest in the ordinary way, with the right errors. */
+function entriesOf(queue: ServedQueue, claims: readonly number[], isHidden: (node: number) => boolean, bytesMax: number): Held {
+  const { nodes } = queue.tree
+  const held: Held = { czxid: claims[0] === undefined ? 0 : nodes.getNumber(claims[0], NodeField.CZXID), names: [], entries: [] }
+  let bytes = 0
+  for (const claim of claims) {
+    const name = queue.nameOf('claims', claim)
+    const entry = queue.find(queue, 'entries', name)
+    if (entry === 0 || isHidden(entry) || isHidden(claim)) break
+    if ((bytes += CLAIM_BYTES + name.length + nodes.getInt(entry, NodeField.DATA_LENGTH)) > bytesMax) break
+    held.names.push(name)
+    held.entries.push(entry)
+  }
+  return held
 }
 
 /** Only the tree knows when an entry was created. */
@@ -82,12 +100,17 @@ function page(queue: ServedQueue, query: JobQuery<'page'>, lastZxid: number, byt
   return { names: names.filter(isOld), next, zxid }
 }
 
-function look(queues: QueueIndexes, queue: ServedQueue, connection: ClientConnection, read: Look, claims: number): Outlook {
+function look(
+  queues: QueueIndexes,
+  queue: ServedQueue,
+  connection: ClientConnection,
+  read: Look,
+): Omit<Outlook, 'held' | 'hasClaimsDirectory'> {
   const line = queues.lineOf(queue, read.terms.isRankTime, connection)
   const { jobs, deferred } = chooseJobs(queue.known(queue), line.room(), { ...read.terms, accepted: null })
   line.noteLook(connection, read.waits && jobs.length + deferred.length === 0 ? read.terms : null)
   const hasInvalidLimits = queue.find(queue, 'queue', LIMITS_NODE) !== 0 && queue.settings(queue, 0).limits === null
-  return { jobs, deferred, size: queue.index.size, hasClaimsDirectory: claims !== 0, hasInvalidLimits }
+  return { jobs, deferred, size: queue.index.size, hasInvalidLimits }
 }
 
 /** The claims with this mark that the session's last transaction has made, in their order. A look directly follows its claim. */

@@ -49,7 +49,7 @@ const NO_DATA = new Uint8Array(0)
 
 /** What has been prepared for a queue, and may not be applied yet. */
 class Prepared {
-  /** The zxid of each entry's last change, and the entries as they will be. */
+  /** The zxid of each entry's last change, and those of the entries that will be free, or have a key. */
   readonly names = new Map<string, number>()
   readonly index = new JobIndex()
   /** The last write of the admissions that a rewrite has made. The pending view has no data. */
@@ -68,16 +68,17 @@ class Prepared {
       changed.add(name)
     })
     for (const name of changed) {
-      const exists = queue.find(changes, 'entries', name) !== 0
-      this.update(name, exists, exists && queue.find(changes, 'claims', name) !== 0)
+      const isClaimed = queue.find(changes, 'claims', name) !== 0
+      const isNeeded = (!isClaimed || keyPrefixOf(name) !== null) && queue.find(changes, 'entries', name) !== 0
+      this.update(name, isNeeded, isNeeded && isClaimed)
     }
     this.seenZxid = changes.zxid - 1
   }
 
-  private update(name: string, exists: boolean, isClaimed: boolean): void {
-    if (!exists) this.index.delete(name)
+  private update(name: string, isKept: boolean, isClaimed: boolean): void {
+    if (!isKept) this.index.delete(name)
     this.index.setClaim(name, isClaimed)
-    if (exists) this.index.add(name)
+    if (isKept) this.index.add(name)
   }
 }
 

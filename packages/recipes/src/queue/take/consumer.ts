@@ -308,7 +308,7 @@ export class Consumer<T> implements ConsumerSlots {
     // Await nothing before the acknowledgement is sent: the program may be about to close the client.
     if (isFirst && this.#freeSlots === 0 && this.#counts.leaving + this.#counts.finishing === 0)
       this.#listing ??= this.#source.list(signal)
-    const acknowledging = entry.acknowledge()
+    const acknowledging = entry.finish()
     this.#setState(slot, isFirst ? 'leaving' : 'finishing')
     if (isFirst || this.#freeSlots <= 0) this.#onFreeSlot()
     this.#freeIfSessionMayBeOver(slot)

@@ -160,12 +160,15 @@ export class EntryClaimer {
     const granted = claiming.status === 'fulfilled' ? claiming.value : await this.#findLostClaims(claiming.reason, mark)
     const held = looking.status === 'fulfilled' && zk.sessionId === sessionId ? looking.value : []
     const pending: Promise<void>[] = []
-    for (const [index, { name, isCounted }] of granted.entries()) {
+    // The look returns only claims with this mark, so as many as were granted are the same ones.
+    const names = held.length === granted.areCounted.length ? held.map(({ name }) => name) : granted.names()
+    for (const [index, name] of names.entries()) {
       const [slot, job] = [this.#slotOf(parseEntryName(name) as EntryName), held[index]]
+      const isCounted = granted.areCounted[index] === true
       slots.push(slot)
       const filling =
         job?.name === name
-          ? this.#fill(slot, this.#leaseOf(slot, sessionId, job.czxid, null), { status: 'fulfilled', value: job }, isCounted)
+          ? this.#fill(slot, this.#nodeOf(slot, sessionId, job.czxid, null), { status: 'fulfilled', value: job }, isCounted)
           : this.#holdAlone(slot, mark, isCounted)
       if (filling !== null) pending.push(filling.catch((error: unknown) => void (slot.state = { error })))
     }
@@ -179,15 +182,15 @@ export class EntryClaimer {
   }
 
   /** The claims of a request that has failed. Asking the leader again would make others, and leave these until the session ends. */
-  async #findLostClaims(error: unknown, mark: string): Promise<checks.GrantedJob[]> {
+  async #findLostClaims(error: unknown, mark: string): Promise<checks.Grant> {
     const zk = this.#zk
     if (!isZooKeeperError(error) || !(error.mayHaveBeenApplied || isTransientError(error))) throw error
-    if (!error.mayHaveBeenApplied) return []
+    if (!error.mayHaveBeenApplied) return { areCounted: [], names: () => [] }
     const paths = await retryInSession(zk, null, () => zk.sync(this.#claims).then(() => zk.getEphemerals(this.#claims)))
     const claims = paths.filter((path) => parentPathOf(path) === this.#claims)
     const nodes = await Promise.all(claims.map((path) => readNode(zk, path, null)))
     const own = claims.filter((_, at) => nodes[at] && layouts.parseClaimText(decodeText(nodes[at].data)).mark === mark)
-    return own.map((path) => ({ name: nodeNameOf(path), isCounted: true }))
+    return { areCounted: own.map(() => true), names: () => own.map(nodeNameOf) }
   }
 
   /** Waits for the claims of these slots, and gives them back if the caller does not. */
@@ -217,6 +220,8 @@ export class EntryClaimer {
       }
     }
     if (entries.length === 0 && errors.length > 0) throw errors[0]
+    // Requests are sent at the end of this turn anyway, and a job that has ended by then needs no watch.
+    if (entries.length > 0) this.#zk.runtime.timers.soon(() => entries.forEach((entry) => entry.guard()))
     return { entries, wonCount: entries.length + spentCount }
   }
 
@@ -417,34 +422,26 @@ export class EntryClaimer {
       if (own === null) continue
       const { ephemeralOwner: sessionId, czxid } = own.value.stat
       const changed = own === first && index > 0 ? null : own.changed
-      const claim = this.#leaseOf(slot, sessionId, czxid, changed)
+      const claim = this.#nodeOf(slot, sessionId, czxid, changed)
       const filling = this.#fill(slot, claim, nodes[index] as PromiseSettledResult<NodeValue | null>, isCounted)
       if (filling !== null) pending.push(filling.catch((error: unknown) => void (slot.state = { error })))
     }
     if (pending.length > 0) await Promise.all(pending)
   }
 
-  #leaseOf({ claimPath, name }: Slot, sessionId: bigint, czxid: bigint, changed: Promise<void> | null): NodeLease {
-    return new NodeLease({
-      zk: this.#zk,
-      path: claimPath,
-      name: name.name,
-      options: this.#nodeOptions,
-      sessionId,
-      czxid,
-      changed,
-    })
+  #nodeOf({ claimPath, name }: Slot, sessionId: bigint, czxid: bigint, changed: Promise<void> | null): ContenderNode {
+    return { zk: this.#zk, path: claimPath, name: name.name, options: this.#nodeOptions, sessionId, czxid, changed }
   }
 
   /** Puts a claimed entry into its slot. Returns a promise only if that needs further requests. */
   #fill(
     slot: Slot,
-    claim: NodeLease,
+    claim: ContenderNode,
     read: PromiseSettledResult<Pick<NodeValue, 'data' | 'stat'> | null>,
     isCounted: boolean,
   ): Promise<void> | null {
     if (read.status === 'rejected') slot.state = { error: read.reason }
-    if (read.status === 'rejected' || read.value === null) return claim.release()
+    if (read.status === 'rejected' || read.value === null) return new NodeLease(claim).release()
     const { name, path } = slot
     const { data, stat } = read.value
     const { count, undo } = countJobAttempt(this.#zk, path, stat, isCounted)

@@ -18,7 +18,7 @@ import {
 } from '../../argument-rules.ts'
 import { checks, expectingErrors, layouts, queues } from '../../client-internals.ts'
 import { leaseAsJson } from '../../lock/lease.ts'
-import type { NodeLease } from '../../lock/node-lease.ts'
+import { NodeLease } from '../../lock/node-lease.ts'
 import { childPath, ensureDirectory, parentPathOf } from '../../nodes/directory.ts'
 import { hasHiddenPasswords, lastingAcl, nearestAcl } from '../../nodes/existing-acl.ts'
 import { GuardedEphemeralWrite } from '../../nodes/guarded-write.ts'
@@ -30,8 +30,9 @@ import {
   withCancellation,
 } from '../../session/cancellation.ts'
 import { backOffUntilConnected, isSessionExpiredError, isTransientError, retryInSession } from '../../session/retry.ts'
-import { untilDoneOrSessionMayHaveExpired } from '../../session/session-monitor.ts'
+import { sessionStatus, untilDoneOrSessionMayHaveExpired } from '../../session/session-monitor.ts'
 import { markMaybeApplied, WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
+import type { ContenderNode } from '../../wait-queue/contender-node.ts'
 import {
   type EntryName,
   entryNameBeforeFailure,
@@ -114,7 +115,12 @@ export class TakenEntry implements AsyncDisposable {
   /** Why and when the job failed, for an entry of the queue `failed`. Otherwise null. */
   readonly failure: Failure | null
   readonly #zk: ZooKeeper
-  readonly #claim: NodeLease
+  readonly #node: ContenderNode
+  /** Null until it is needed. A lease costs more than a short job, which ends before anything could happen to its claim. */
+  #lease: NodeLease | null = null
+  /** The shared transaction of the acknowledgement, and whether it has succeeded. */
+  #sharing: Promise<void> | null = null
+  #isDeleted = false
   readonly #queue: SourceQueue
   readonly #name: EntryName
   readonly #undoAttempt: JobAttempt['undo']
@@ -133,6 +139,8 @@ export class TakenEntry implements AsyncDisposable {
         release: { rejects: { options: RELEASE } },
         giveBackUnseen: null,
         postpone: null,
+        guard: null,
+        finish: null,
         toJSON: null,
       },
       (self) => self.#zk,
@@ -144,7 +152,7 @@ export class TakenEntry implements AsyncDisposable {
     zk: ZooKeeper,
     queue: SourceQueue,
     entry: Pick<TakenEntry, 'path' | 'data' | 'attempt' | 'failure'> & Pick<JobAttempt, 'undo'> & { readonly name: EntryName },
-    claim: NodeLease,
+    claim: ContenderNode,
   ) {
     this.#zk = zk
     this.path = entry.path
@@ -154,8 +162,22 @@ export class TakenEntry implements AsyncDisposable {
     this.#name = entry.name
     this.#undoAttempt = entry.undo
     this.#queue = queue
-    this.#claim = claim
+    this.#node = claim
     this.#takenMs = zk.runtime.clock.monotonicMs()
+  }
+
+  get #claim(): NodeLease {
+    if (this.#lease === null) {
+      this.#lease = new NodeLease(this.#node)
+      if (this.#isDeleted) this.#noteDeleted()
+      else if (this.#sharing !== null) void this.#lease.deletedBy(this.#sharing)
+    }
+    return this.#lease
+  }
+
+  /** @internal Begins to watch the claim, unless the job has ended. */
+  guard(): void {
+    if (this.#sharing === null) void this.#claim
   }
 
   /** The job's id, which stays the same from `put` to `failed`. `cancel` and `tskeeper queue` take it. */
@@ -173,7 +195,7 @@ export class TakenEntry implements AsyncDisposable {
 
   /** @internal The session that holds the claim. */
   get sessionId(): bigint {
-    return this.#claim.sessionId
+    return this.#node.sessionId
   }
 
   /** @internal How likely this attempt is to crash its worker: see `CrashIsolation`. */
@@ -183,6 +205,7 @@ export class TakenEntry implements AsyncDisposable {
 
   /** @internal The same as `signal.aborted`, without the cost of creating the signal. */
   get isOver(): boolean {
+    if (this.#lease === null && !this.#isDeleted && sessionStatus(this.#zk, this.sessionId) === 'alive') return false
     return this.#claim.isOver
   }
 
@@ -191,7 +214,7 @@ export class TakenEntry implements AsyncDisposable {
    * stale consumer.
    */
   get fencingToken(): bigint {
-    return this.#claim.fencingToken
+    return this.#node.czxid
   }
 
   /**
@@ -203,6 +226,11 @@ export class TakenEntry implements AsyncDisposable {
    */
   acknowledge(options?: WaitOptions): Promise<void> {
     return this.#end('acknowledging', options, null)
+  }
+
+  /** @internal `acknowledge` without the checks of a public call. */
+  finish(): Promise<void> {
+    return this.#end('acknowledging', undefined, null)
   }
 
   /**
@@ -302,7 +330,7 @@ export class TakenEntry implements AsyncDisposable {
   #end(endReason: EndReason, options: WaitOptions | undefined, successor: Successor | null): Promise<void> {
     const ended =
       this.#endings.get(endReason) ??
-      (this.#endings.size === 0 ? this.#replace(successor) : this.#replaceUnlessFinished(successor))
+      (this.#endings.size === 0 ? this.#endFirst(successor) : this.#replaceUnlessFinished(successor))
     this.#endings.set(endReason, ended)
     if (options === undefined) return ended
     return withCancellation(this.#zk, `${endReason} ${this.path}`, options, (signal) =>
@@ -320,23 +348,51 @@ export class TakenEntry implements AsyncDisposable {
     await this.#replace(successor)
   }
 
-  #replace(successor: Successor | null): Promise<void> {
-    return WriteOutcomeTracker.reported(this.path, (changes) => this.#commitWithRetries(successor, changes))
+  #endFirst(successor: Successor | null): Promise<void> {
+    const mayShare =
+      successor === null && typeof this.failure?.reason !== 'string' && this.#zk.state === 'connected' && !this.isOver
+    if (!mayShare) return this.#replace(successor)
+    let repeating: Promise<void> | undefined
+    const repeat = (isAmbiguous = false): Promise<void> => (repeating ??= this.#replace(null, { isAmbiguous }))
+    this.#sharing = this.#queue.acknowledgements.commit(this.#node.path, this.path, repeat)
+    void this.#lease?.deletedBy(this.#sharing)
+    return this.#sharing.then(
+      () => this.#noteDeleted(),
+      (refusal: unknown) => {
+        if (!isZooKeeperError(refusal) || !refusal.mayHaveBeenApplied) return repeat()
+        return repeat(true).catch((error: unknown) => Promise.reject(markMaybeApplied(error, this.path)))
+      },
+    )
+  }
+
+  #noteDeleted(): void {
+    this.#isDeleted = true
+    this.#lease?.noteDeleted()
+    void this.#lease?.release()
+  }
+
+  /** `earlier` describes a shared transaction that has failed. Its claim may be what the servers missed, and may have a successor by now. */
+  #replace(successor: Successor | null, earlier: { readonly isAmbiguous: boolean } | null = null): Promise<void> {
+    return WriteOutcomeTracker.reported(this.path, (changes) => this.#commitWithRetries(successor, earlier, changes))
   }
 
   /** Deletes the claim and the entry, and creates the entry's successor, all in one transaction. */
-  async #commitWithRetries(successor: Successor | null, changes: WriteOutcomeTracker): Promise<void> {
+  async #commitWithRetries(
+    successor: Successor | null,
+    earlier: { readonly isAmbiguous: boolean } | null,
+    changes: WriteOutcomeTracker,
+  ): Promise<void> {
     let hasReasons =
       (successor?.reason !== undefined && (await hasQuotaForFailureReason(this.#zk, this.#queue.path))) ||
       typeof this.failure?.reason === 'string'
     /** A path in the transaction whose parent directory is missing. */
     let pathWithoutParent: string | undefined
     const { path: claimPath, sessionId, fencingToken } = this.#claim
-    const claim = new GuardedEphemeralWrite(this.#zk, { path: claimPath, sessionId, czxid: fencingToken })
-    for (let failures = 1, isAmbiguous = false, hasFreed = false; ; failures += 1) {
+    const claim = new GuardedEphemeralWrite(this.#zk, { path: claimPath, sessionId, czxid: fencingToken }, earlier === null)
+    for (let failures = 1, isAmbiguous = earlier?.isAmbiguous === true, hasFreed = false; ; failures += 1) {
       try {
         if (pathWithoutParent !== undefined) await this.#createDirectory(pathWithoutParent)
-        await this.#commit(claim, successor, hasReasons, changes, successor === null && failures === 1)
+        await this.#commit(claim, successor, hasReasons, changes)
         break
       } catch (error) {
         const isMissing = isZooKeeperError(error, 'NO_NODE')
@@ -352,8 +408,7 @@ export class TakenEntry implements AsyncDisposable {
         else throw isLoss(error) ? lost(this.path, isAmbiguous, error) : withQuotaAdvice(error, this.#queue.path, 'move an entry')
       }
     }
-    this.#claim.noteDeleted()
-    void this.#claim.release()
+    this.#noteDeleted()
     if (successor?.reason !== undefined)
       void maybeSweepFailureReasons(this.#zk, `${this.#queue.path}/${layouts.DEAD_LETTER_DIRECTORY}`)
   }
@@ -368,7 +423,6 @@ export class TakenEntry implements AsyncDisposable {
     successor: Successor | null,
     hasReasons: boolean,
     changes: WriteOutcomeTracker,
-    mayShare: boolean,
   ): Promise<void> {
     const reason = hasReasons ? successor?.reason : undefined
     const operations: TransactionOperation[] = [
@@ -390,10 +444,7 @@ export class TakenEntry implements AsyncDisposable {
     const ownReason = hasReasons ? failureReasonPath(this.#queue.path, this.#name) : null
     const staysInQueue = successor !== null && parentPathOf(successor.path) === parentPathOf(this.path)
     if (ownReason !== null && !staysInQueue) operations.push({ type: 'delete', path: ownReason })
-    const alone = (once: OperationOptions): Promise<unknown> => expectingErrors(() => this.#zk.multi(operations, once))
-    const repeat = async (): Promise<unknown> => (await claim.attempt(alone)) || this.#throwLoss()
-    const commit = (once: OperationOptions): Promise<unknown> =>
-      mayShare ? this.#queue.acknowledgements.commit(operations, once, repeat) : alone(once)
+    const commit = (once: OperationOptions): Promise<unknown> => expectingErrors(() => this.#zk.multi(operations, once))
     if (!(await claim.attempt((once) => changes.track(this.#claim.deletedBy(commit(once)))))) this.#throwLoss()
   }
 

@@ -77,7 +77,7 @@ export class WorkerTerms {
 
   recordClaim(entry: EntryName): void {
     this.#hasClaimed = true
-    if (!this.#passedOver.has(entry.name)) this.#claimCount += 1
+    if (this.#passedOver.size === 0 || !this.#passedOver.has(entry.name)) this.#claimCount += 1
     const untilMs = this.#turns.get(this.#priorityOf(entry))
     if (untilMs !== undefined && untilMs <= this.#zk.runtime.clock.monotonicMs()) this.#turns.delete(this.#priorityOf(entry))
   }
