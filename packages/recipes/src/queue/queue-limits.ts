@@ -32,7 +32,7 @@ import { backOffUntilConnected, isSessionExpiredError, isTransientError, retryAc
 import { watchChildren } from '../session/shared-watch.ts'
 import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
 import { missingQueueError, type SettingWatch, settingAcl, watchSetting } from './queue-setting.ts'
-import { withFreedQuota, withQuotaAdvice } from './quota-reserve.ts'
+import { withFreedQuota } from './quota-reserve.ts'
 
 /** The limits of a queue, for all its consumers together. Null means no limit. */
 export interface QueueLimits {
@@ -103,7 +103,7 @@ export class QueueLimiter {
         if (admission !== null) return admission
       } catch (error) {
         if (isTransientError(error) || isSessionExpiredError(error)) await backOffUntilConnected(this.#zk, signal, ++failures)
-        else if (!isLostRace(error)) throw withQuotaAdvice(error, this.#queue, 'count claims toward its limits')
+        else if (!isLostRace(error)) throw error
       }
     }
   }
@@ -121,7 +121,7 @@ export class QueueLimiter {
   /** Sets the given limits, and keeps the others. */
   change(change: Partial<QueueLimits>, signal: AbortSignal): Promise<void> {
     return WriteOutcomeTracker.reported(this.#limits, (changes) =>
-      withFreedQuota(this.#zk, this.#queue, 'store its limits', signal, () => this.#store(change, changes, signal)),
+      withFreedQuota(this.#zk, this.#queue, 'store its limits', { signal }, () => this.#store(change, changes, signal)),
     )
   }
 
@@ -188,7 +188,8 @@ export class QueueLimiter {
     // If the queue's ACL is hidden, they get the same as the claims: the open ACL, which inherits the queue's under `acl.inherit`.
     const acl = (await settingAcl(this.#zk, this.#queue, this.#acl, signal)) ?? OPEN_ACL
     const operations = [{ type: 'check', path: this.#limits, version: -1 } as const, this.#admissionsCreation(acl)]
-    await expectingErrors(() => this.#zk.multi(operations, ONCE))
+    const create = (): Promise<unknown> => expectingErrors(() => this.#zk.multi(operations, ONCE))
+    await withFreedQuota(this.#zk, this.#queue, 'count claims toward its limits', { ownClaims: 0 }, create)
     return null
   }
 

@@ -26,7 +26,7 @@ export class QueuePause {
 
   async begin(signal: AbortSignal): Promise<void> {
     await WriteOutcomeTracker.reported(this.#path, (changes) =>
-      withFreedQuota(this.#zk, this.#queue, 'store its pause', signal, () => this.#create(changes, signal)),
+      withFreedQuota(this.#zk, this.#queue, 'store its pause', { signal }, () => this.#create(changes, signal)),
     )
   }
 

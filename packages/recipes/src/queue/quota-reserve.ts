@@ -63,7 +63,7 @@ export function nodeQuotaAboveReserve(capacity: number | null): number {
 }
 
 /** Adds the remedy to a quota or memory error. Returns other errors unchanged. */
-export function withQuotaAdvice(cause: unknown, path: string, action: string, alternative = 'delete nodes'): unknown {
+function withQuotaAdvice(cause: unknown, path: string, action: string, alternative = 'delete nodes'): unknown {
   if (!isZooKeeperError(cause) || !isQuotaOrMemoryError(cause)) return cause
   const remedy = cause.code === 'QUOTA_EXCEEDED' ? 'raise the hard quota with setquota' : 'give the servers more memory'
   cause.message = `${path} has no space left to ${action}: ${remedy}, or ${alternative} (${cause.message})`
@@ -168,7 +168,7 @@ export class QuotaStandstill {
  * The last resort: deletes the producers' receipts, which they create again, and empty containers, which the servers would delete
  * later. Does nothing and returns false if the queue has other claims than the caller's, because their release frees quota.
  */
-export async function reclaimQuota(zk: ZooKeeper, queue: string, ownClaims: number): Promise<boolean> {
+async function reclaimQuota(zk: ZooKeeper, queue: string, ownClaims: number): Promise<boolean> {
   const list = (path: string): Promise<string[]> => listDirectory(zk, path, null).catch(() => [])
   if ((await list(`${queue}/${layouts.CLAIMS_DIRECTORY}`)).length > ownClaims) return false
   const family = familyOf(queue)
@@ -186,27 +186,42 @@ export async function reclaimQuota(zk: ZooKeeper, queue: string, ownClaims: numb
   return true
 }
 
-/** Runs an operator's `write`, and frees quota for it if necessary. `action` describes it in an error. */
+/** Who writes. A worker never waits, and has its own claims counted. An operator's call waits, until `signal` ends it. */
+export type Writer = { readonly ownClaims: 0 | 1 } | { readonly signal: AbortSignal }
+
+/** Runs `write`, and frees quota for it if it is refused. `action` describes it in an error, which names the remedy. */
 export async function withFreedQuota<T>(
   zk: ZooKeeper,
   queue: string,
   action: string,
-  signal: AbortSignal,
+  writer: Writer,
   write: () => Promise<T>,
 ): Promise<T> {
   for (let refusals = 1; ; refusals += 1) {
     try {
       return await write()
     } catch (error) {
-      if (!isZooKeeperError(error, 'QUOTA_EXCEEDED')) throw withQuotaAdvice(error, queue, action)
-      if (refusals === REFUSALS_MAX) {
-        const claims = await unlessAborted(signal, claimsSharingQuota(zk, queue))
-        throw withQuotaAdvice(error, queue, action, claims.exist ? 'try again when running jobs have finished' : undefined)
-      }
-      await backOffUntilConnected(zk, signal, refusals)
-      await unlessAborted(signal, reclaimQuota(zk, queue, refusals < IMPATIENT_FROM ? 0 : Number.POSITIVE_INFINITY))
+      if (!isQuotaOrMemoryError(error)) throw error
+      if (refusals < REFUSALS_MAX && (await makeRoom(zk, queue, writer, error, refusals))) continue
+      const mayPass = 'signal' in writer && (await unlessAborted(writer.signal, claimsSharingQuota(zk, queue))).exist
+      throw withQuotaAdvice(error, queue, action, mayPass ? 'try again when running jobs have finished' : undefined)
     }
   }
+}
+
+/** Returns whether a refused write is worth another try. */
+async function makeRoom(zk: ZooKeeper, queue: string, writer: Writer, refusal: unknown, refusals: number): Promise<boolean> {
+  const isQuota = isZooKeeperError(refusal, 'QUOTA_EXCEEDED')
+  if ('signal' in writer) {
+    if (!isQuota) return false
+    await backOffUntilConnected(zk, writer.signal, refusals)
+    await unlessAborted(writer.signal, reclaimQuota(zk, queue, refusals < IMPATIENT_FROM ? 0 : Number.POSITIVE_INFINITY))
+    return true
+  }
+  // At first, another consumer may be freeing quota for its own claim.
+  if (writer.ownClaims === 0) return refusals < IMPATIENT_FROM || (await reclaimQuota(zk, queue, 0))
+  // A job that cannot move does not stop the queue. So it costs the producers their receipts only once, and only if nodes are short.
+  return refusals === 1 && isQuota && (await mayBeAtCountQuota(zk, queue)) && (await reclaimQuota(zk, queue, 1))
 }
 
 /** Deletes those of the nodes that are empty containers, if it can, and returns their number. */

@@ -185,7 +185,7 @@ async function replace(
       changes.track(expectingErrors(() => zk.multi(operations, { retry: retries.none, signal })))
     try {
       const action = successor === null ? 'cancel a job' : 'move an entry'
-      await withFreedQuota(zk, path, action, signal, () => retryAcrossSessions(zk, signal, commit))
+      await withFreedQuota(zk, path, action, { signal }, () => retryAcrossSessions(zk, signal, commit))
       return 'deleted'
     } catch (error) {
       if (!(error instanceof TransactionError)) throw error

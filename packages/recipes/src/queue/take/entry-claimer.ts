@@ -32,15 +32,12 @@ import type { ContenderNode } from '../../wait-queue/contender-node.ts'
 import type { Waiter } from '../client-wait-queue.ts'
 import { type EntryName, parseEntryName } from '../entry-name.ts'
 import { failureReasonPath, readFailure } from '../failure-reasons.ts'
-import { nodeQuotaAboveReserve, reclaimQuota, remainingNodeQuota, withQuotaAdvice } from '../quota-reserve.ts'
+import { nodeQuotaAboveReserve, remainingNodeQuota, withFreedQuota } from '../quota-reserve.ts'
 import { countJobAttempt } from './attempts.ts'
 import { logFieldsOf, type SourceQueue, TakenEntry } from './taken-entry.ts'
 
 /** How long a cancelled call waits for its claim to be released. The limit covers a hung server. */
 const GIVE_BACK_MS_MAX = 1_000
-/** After this many refused claims, the consumer frees quota itself. Before that, another consumer may be doing so. */
-const LAST_RESORT_FROM = 3
-const REFUSALS_MAX = 6
 /**
  * After this many successful batches in a row, the follow-up reads are sent without waiting for the claims' reply. If the claims then fail,
  * the reads are wasted and cause one extra watch event.
@@ -317,15 +314,7 @@ export class EntryClaimer {
     running.add(key)
     try {
       if ((await readNode(this.#zk, claimPath, null)) !== null) return
-      for (let refusals = 1; ; refusals += 1) {
-        try {
-          return await this.#claim(batch)
-        } catch (error) {
-          if (!isQuotaOrMemoryError(error)) throw error
-          const isWorthRetrying = refusals < LAST_RESORT_FROM || (await reclaimQuota(this.#zk, this.#queue.path, 0))
-          if (!isWorthRetrying || refusals === REFUSALS_MAX) throw withQuotaAdvice(error, this.#queue.path, 'claim an entry')
-        }
-      }
+      await withFreedQuota(this.#zk, this.#queue.path, 'claim an entry', { ownClaims: 0 }, () => this.#claim(batch))
     } finally {
       running.delete(key)
     }

@@ -43,7 +43,7 @@ import {
   retryEntryName,
 } from '../entry-name.ts'
 import { type Failure, failureReasonPath, maybeSweepFailureReasons } from '../failure-reasons.ts'
-import { hasQuotaForFailureReason, mayBeAtCountQuota, reclaimQuota, withQuotaAdvice } from '../quota-reserve.ts'
+import { hasQuotaForFailureReason, withFreedQuota } from '../quota-reserve.ts'
 import type { Acknowledgements } from './acknowledgements.ts'
 import type { JobAttempt } from './attempts.ts'
 import type { QueueSettings } from './crash-isolation.ts'
@@ -389,10 +389,13 @@ export class TakenEntry implements AsyncDisposable {
     let pathWithoutParent: string | undefined
     const { path: claimPath, sessionId, fencingToken } = this.#claim
     const claim = new GuardedEphemeralWrite(this.#zk, { path: claimPath, sessionId, czxid: fencingToken }, earlier === null)
-    for (let failures = 1, isAmbiguous = earlier?.isAmbiguous === true, hasFreed = false; ; failures += 1) {
+    for (let failures = 1, isAmbiguous = earlier?.isAmbiguous === true; ; failures += 1) {
       try {
         if (pathWithoutParent !== undefined) await this.#createDirectory(pathWithoutParent)
-        await this.#commit(claim, successor, hasReasons, changes)
+        const commit = (): Promise<void> => this.#commit(claim, successor, hasReasons, changes)
+        // A reason is given up before anything else is.
+        if (hasReasons && successor?.reason) await commit()
+        else await withFreedQuota(this.#zk, this.#queue.path, 'move an entry', { ownClaims: 1 }, commit)
         break
       } catch (error) {
         const isMissing = isZooKeeperError(error, 'NO_NODE')
@@ -402,20 +405,14 @@ export class TakenEntry implements AsyncDisposable {
         if (isAmbiguous && isMissing && (await this.#isEntryGone())) break
         isAmbiguous ||= isZooKeeperError(error) && error.mayHaveBeenApplied
         if (isTransientError(error)) await backOffUntilConnected(this.#zk, null, failures)
-        else if (!hasFreed && !(hasReasons && successor?.reason) && (await this.#reclaimQuota(error))) hasFreed = true
         // Retry without the nodes that store failure reasons: an ACL, a quota or the size limit may have rejected only those operations.
         else if (hasReasons && !(isMissing && error.path === claimPath)) hasReasons = false
-        else throw isLoss(error) ? lost(this.path, isAmbiguous, error) : withQuotaAdvice(error, this.#queue.path, 'move an entry')
+        else throw isLoss(error) ? lost(this.path, isAmbiguous, error) : error
       }
     }
     this.#noteDeleted()
     if (successor?.reason !== undefined)
       void maybeSweepFailureReasons(this.#zk, `${this.#queue.path}/${layouts.DEAD_LETTER_DIRECTORY}`)
-  }
-
-  async #reclaimQuota(refusal: unknown): Promise<boolean> {
-    if (!isZooKeeperError(refusal, 'QUOTA_EXCEEDED')) return false
-    return (await mayBeAtCountQuota(this.#zk, this.#queue.path)) && (await reclaimQuota(this.#zk, this.#queue.path, 1))
   }
 
   async #commit(
