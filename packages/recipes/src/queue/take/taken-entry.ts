@@ -391,8 +391,10 @@ export class TakenEntry implements AsyncDisposable {
     const claim = new GuardedEphemeralWrite(this.#zk, { path: claimPath, sessionId, czxid: fencingToken }, earlier === null)
     for (let failures = 1, isAmbiguous = earlier?.isAmbiguous === true; ; failures += 1) {
       try {
-        if (pathWithoutParent !== undefined) await this.#createDirectory(pathWithoutParent)
-        const commit = (): Promise<void> => this.#commit(claim, successor, hasReasons, changes)
+        const commit = async (): Promise<void> => {
+          if (pathWithoutParent !== undefined) await this.#createDirectory(pathWithoutParent)
+          await this.#commit(claim, successor, hasReasons, changes)
+        }
         // A reason is given up before anything else is.
         if (hasReasons && successor?.reason) await commit()
         else await withFreedQuota(this.#zk, this.#queue.path, 'move an entry', { ownClaims: 1 }, commit)
