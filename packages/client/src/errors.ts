@@ -185,12 +185,17 @@ export function errorCodeOf(wireCode: number): ErrorCode | 'OK' {
   return name === undefined || name === 'API_ERROR' ? 'UNKNOWN_ERROR' : name
 }
 
-/** Creates the error for a reply with an error code. */
-export function errorFromWire(wireCode: number, operation: string, path: string | null): ZooKeeperError {
+/** Creates the error for a reply with an error code. `kind` is the protocol's name of the operation, if `operation` is not. */
+export function errorFromWire(
+  wireCode: number,
+  operation: string,
+  path: string | null,
+  kind: string = operation,
+): ZooKeeperError {
   const code = errorCodeOf(wireCode)
   const meaning = errorEntry(wireCode)?.meaning ?? `the server answered with the unknown code ${wireCode}`
   const subject = path === null ? operation : `${operation} ${path}`
-  const advice = adviceFor(code, operation, path)
+  const advice = code === 'NO_AUTH' ? neededPermission(kind, path) : adviceFor(code, operation, path)
   const message = `${subject}: ${meaning}${advice === null ? '' : `; ${advice}`} (${code})`
   return withoutFrames(() => new ZooKeeperError(code === 'OK' ? 'UNKNOWN_ERROR' : code, message, { wireCode, path }))
 }
@@ -204,6 +209,26 @@ const RELEASES: Readonly<Record<string, string>> = {
   reconfig: '3.5',
   removeWatches: '3.5',
   whoAmI: '3.7',
+}
+
+/** The permission that each operation needs. A create and a delete need it on the parent. */
+const PERMISSIONS: Readonly<Record<string, string>> = {
+  create: 'create',
+  delete: 'delete',
+  setData: 'write',
+  setACL: 'admin',
+  check: 'read',
+  exists: 'read',
+  getData: 'read',
+  getChildren: 'read',
+  getChildren2: 'read',
+}
+
+function neededPermission(operation: string, path: string | null): string | null {
+  const permission = PERMISSIONS[operation]
+  if (permission === undefined || path === null) return null
+  const isOfParent = permission === operation
+  return isOfParent && path === '/' ? null : `it needs the permission ${permission} on ${isOfParent ? parentPath(path) : path}`
 }
 
 /** Returns a hint for errors whose cause is not obvious from the code, or null. */

@@ -185,7 +185,8 @@ export function transactionError(wireCodes: readonly number[], ops: readonly Mul
         )
   const wireCode = wireCodes[failedIndex] ?? RUNTIME_INCONSISTENCY
   const path = ops[failedIndex]?.path ?? null
-  const reason = errorFromWire(wireCode, `part ${failedIndex} of the transaction,`, path)
+  const type = RESULT_TYPES[ops[failedIndex]?.op ?? Op.check]
+  const reason = errorFromWire(wireCode, `part ${failedIndex} of the transaction,`, path, type === 'set' ? 'setData' : type)
   const partCodes = wireCodes.map((code): ErrorCode | 'OK' => errorCodeOf(code))
   const message = `${reason.message}; no operation was applied`
   return withoutFrames(() => new TransactionError(reason.code, message, { path, wireCode }, failedIndex, partCodes))

@@ -16,3 +16,11 @@ export function makeUuid(random: Random): string {
   }
   return String.fromCharCode(...codes)
 }
+
+/** Creates a version 7 UUID, which begins with a time in milliseconds since 1970. */
+export function makeTimeUuid(random: Random, timeMs: number): string {
+  const time = Math.min(Math.max(Math.ceil(timeMs), 0), 2 ** 48 - 1)
+    .toString(16)
+    .padStart(12, '0')
+  return `${time.slice(0, 8)}-${time.slice(8)}-7${makeUuid(random).slice(15)}`
+}

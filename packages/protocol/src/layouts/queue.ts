@@ -1,4 +1,5 @@
-// Queue entries are named `_c_<uuid>-entry-<rank>-<number>`. The rank has a fixed width, to distinguish it from the number.
+// Queue entries are named `_c_<uuid>-entry-<rank>-<number>`, with a UUID of version 7 that tells when the job was first due.
+// The rank has a fixed width, to distinguish it from the number.
 // Entries are taken in order of rank, and within a rank in order of creation.
 //
 // An entry that is delayed or waits for another attempt has `retry-<attempts>-<due time>-` before that name. kazoo does not read
@@ -22,6 +23,8 @@ export const DEAD_LETTER_DIRECTORY = 'failed'
  * program's own flag `paused`.
  */
 export const PAUSE_NODE = '_tskeeper_paused'
+/** The persistent child of a pause that ends by itself. It holds the duration in milliseconds, which counts from its ctime. */
+export const TIMED_PAUSE_NODE = '_tskeeper_paused_for'
 /** The persistent child with the queue's limits: see `limitsText`. kazoo ignores it. */
 export const LIMITS_NODE = '_tskeeper_limits'
 /** The persistent child that consumers write with each claim while the queue has limits. */
@@ -43,6 +46,8 @@ export interface EntryName {
   readonly attempts: number
   /** The time of the next attempt, in milliseconds since 1970; 0 without a delay or retry. See also `isDelayed`. */
   readonly retryAtMs: number
+  /** The time in the job's id, at which it was first due. 0 if the id is no UUID of version 7. */
+  readonly idTimeMs: number
 }
 
 /** The width of a rank. It fits a timestamp in milliseconds for thousands of years, and is still a safe integer. */
@@ -104,6 +109,7 @@ export function parseClaimText(text: string): { readonly mark: string; readonly 
 /** Matches the rank in an entry's name. Three-digit ranks come from kazoo's LockingQueue, which uses the same directories. */
 const KIND = /^.*(entry-(\d{15}|\d{3})-)/s
 
+const TIMED_ID = /^_c_[\da-f]{8}-[\da-f]{4}-7/
 const RETRY = /^retry-(\d{1,15})-(\d{1,16})-/
 
 /** The smallest real due time. Smaller values only make the name unique for an entry that was requeued without a delay. */
@@ -144,7 +150,8 @@ export function parseEntryName(name: string): EntryName | null {
   if (sequence === null) return null
   const [prefix = '', attempts = 0, retryAtMs = 0] = RETRY.exec(name) ?? []
   const firstName = name.slice(prefix.length)
-  return { name, rank: Number(rank), sequence, firstName, attempts: Number(attempts), retryAtMs: Number(retryAtMs) }
+  const idTimeMs = TIMED_ID.test(firstName) ? Number.parseInt(firstName.slice(3, 11) + firstName.slice(12, 16), 16) : 0
+  return { name, rank: Number(rank), sequence, firstName, attempts: Number(attempts), retryAtMs: Number(retryAtMs), idTimeMs }
 }
 
 /** How often an entry has been claimed since it was created or renamed. Undoing a claim raises its `aversion`. */
@@ -155,6 +162,29 @@ export function claimCountOf(stat: { readonly cversion: number; readonly aversio
 /** The time from which an entry may be taken. With `isRankTime`, as in a delay queue, its rank counts as a time. */
 export function dueMs(entry: EntryName, isRankTime: boolean): number {
   return Math.max(entry.retryAtMs, isRankTime ? entry.rank : 0)
+}
+
+/**
+ * When a job was or will be first due, however often it has been put back since. Without a time in its id, only the ctime of its present
+ * entry can tell. So it does for a job whose delay was ended early.
+ */
+export function firstDueMs(entry: EntryName, ctimeMs: number, isRankTime: boolean): number {
+  const hasRun = entry.attempts > 0 || isRepeatedRetry(entry)
+  const byEntry = Math.max(ctimeMs, hasRun ? 0 : dueMs(entry, isRankTime))
+  return entry.idTimeMs === 0 ? byEntry : Math.min(entry.idTimeMs, byEntry)
+}
+
+/** The duration in the data of `TIMED_PAUSE_NODE`. 0 if it is invalid. */
+export function parsePauseDuration(text: string): number {
+  return /^\s*\d{1,11}\s*$/.test(text) && Number(text) <= WINDOW_MS_MAX ? Number(text) : 0
+}
+
+/**
+ * How much longer a timed pause lasts. Members' clocks differ a little, so its ctime may lie ahead. If it does by more than the duration,
+ * the clock was set back, and the pause counts as over.
+ */
+export function pauseRestMs(durationMs: number, ctimeMs: number, nowMs: number): number {
+  return Math.abs(nowMs - ctimeMs) < durationMs ? Math.min(durationMs, ctimeMs + durationMs - nowMs) : 0
 }
 
 /** The order in which entries are taken. The name breaks ties once the directory's sequence counter is exhausted. */
@@ -172,7 +202,7 @@ export interface QueueLimits {
 export const NO_LIMITS: QueueLimits = Object.freeze({ runningMax: null, rate: null })
 /** The largest `runningMax`, and the largest `count` of a rate. */
 export const LIMIT_MAX = 1_000_000_000
-/** The longest window of a rate: 366 days. */
+/** The longest window of a rate, and the longest timed pause: 366 days. */
 export const WINDOW_MS_MAX = 31_622_400_000
 
 /** The data of `LIMITS_NODE`, such as `{"runningMax":5,"rate":{"count":100,"windowMs":60000}}`. Null if the node must not exist. */

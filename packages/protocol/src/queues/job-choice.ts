@@ -4,7 +4,7 @@
 // take turns with the others. A job that the worker could not move waits as if it were at the queue's end. And a job that may crash the
 // worker is handed out only as the worker's terms allow.
 
-import { compareEntries, dueMs, type EntryName, isRepeatedRetry, type QueueLimits } from '../layouts/queue.ts'
+import { compareEntries, dueMs, type EntryName, isRepeatedRetry, pauseRestMs, type QueueLimits } from '../layouts/queue.ts'
 import { compareRepeaters, compareRetries, type JobIndex } from './job-index.ts'
 import { type ClaimRecord, claimsInWindow } from './rate-log.ts'
 import { merged } from './sorted-list.ts'
@@ -35,6 +35,8 @@ export interface WorkerTerms {
 /** What decides how many jobs may start. */
 export interface QueueSettings {
   readonly isPaused: boolean
+  /** The node of a pause that ends by itself. */
+  readonly timedPause?: { readonly durationMs: number; readonly ctimeMs: number } | undefined
   readonly limits: QueueLimits | null
   readonly claimCount: number
   /** The admissions node, and the servers' present time. */
@@ -69,7 +71,9 @@ export interface Choice {
   readonly deferred: readonly number[]
 }
 
-export function roomOf({ isPaused, limits, claimCount, log, nowMs }: QueueSettings): Room {
+export function roomOf({ isPaused, timedPause, limits, claimCount, log, nowMs }: QueueSettings): Room {
+  const restMs = timedPause === undefined ? 0 : pauseRestMs(timedPause.durationMs, timedPause.ctimeMs, nowMs)
+  if (restMs > 0) return { ...roomOf({ isPaused, limits, claimCount, log, nowMs }), count: 0, waitMs: restMs }
   const { runningMax = null, rate = null } = limits ?? {}
   const slotCount = isPaused ? 0 : Math.max(0, (runningMax ?? Number.POSITIVE_INFINITY) - claimCount)
   if (rate === null) return { count: slotCount, waitMs: Number.POSITIVE_INFINITY, recent: [] }

@@ -15,22 +15,31 @@ import { SortedList } from './sorted-list.ts'
 
 /** Entries by a text that nearly always belongs to one: copies of a job share its id, and `requeue` ignores keys. */
 class EntryTable {
-  readonly #entries = new Map<string, EntryName | Map<string, EntryName>>()
+  readonly #entries = new Map<string, EntryName | SortedList<EntryName>>()
 
+  /** In the queue's order. */
   all(text: string): Iterable<EntryName> {
     const found = this.#entries.get(text)
-    return found instanceof Map ? found.values() : found === undefined ? [] : [found]
+    return found instanceof SortedList ? found.from() : found === undefined ? [] : [found]
+  }
+
+  last(text: string): EntryName | undefined {
+    const found = this.#entries.get(text)
+    return found instanceof SortedList ? found.lastBefore(() => false) : found
   }
 
   add(text: string, entry: EntryName): void {
     const found = this.#entries.get(text)
-    if (found === undefined) this.#entries.set(text, entry)
-    else this.#entries.set(text, (found instanceof Map ? found : new Map([[found.name, found]])).set(entry.name, entry))
+    if (found === undefined) return void this.#entries.set(text, entry)
+    const list = found instanceof SortedList ? found : new SortedList(compareEntries)
+    if (list !== found) list.add(found as EntryName)
+    list.add(entry)
+    this.#entries.set(text, list)
   }
 
-  delete(text: string, { name }: EntryName): void {
+  delete(text: string, entry: EntryName): void {
     const found = this.#entries.get(text)
-    if (!(found instanceof Map && found.delete(name) && found.size > 0)) this.#entries.delete(text)
+    if (!(found instanceof SortedList && found.delete(entry) && found.size > 0)) this.#entries.delete(text)
   }
 }
 
@@ -40,6 +49,10 @@ export class JobIndex {
   /** The entries with and without a claim, in the queue's order. */
   readonly running: SortedList<EntryName> = new SortedList(compareEntries)
   readonly free: SortedList<EntryName> = new SortedList(compareEntries)
+  /** The entries whose ids have a time, by that time. */
+  readonly byAge: SortedList<EntryName> = new SortedList(
+    (left, right) => left.idTimeMs - right.idTimeMs || compareEntries(left, right),
+  )
   /** The free entries that were delayed or put back, by the time in their names. */
   readonly retries: SortedList<EntryName> = new SortedList(compareRetries)
   /** The free entries that have a due time in a delay queue, by that time. */
@@ -72,6 +85,10 @@ export class JobIndex {
   /** `key` is a `keyPrefix`. */
   withKey(key: string): Iterable<EntryName> {
     return this.#byKey.all(key)
+  }
+
+  lastWithKey(key: string): EntryName | undefined {
+    return this.#byKey.last(key)
   }
 
   isClaimed(name: string): boolean {
@@ -153,6 +170,7 @@ export class JobIndex {
     const key = keyPrefixOf(entry.name)
     this.#byId[change](lastingIdOf(entry.name), entry)
     if (key !== null) this.#byKey[change](key, entry)
+    if (entry.idTimeMs > 0) this.byAge[change](entry)
     this.#sort(entry, this.#claims.has(entry.name), change)
   }
 

@@ -14,10 +14,13 @@ interface Clocked {
 
 export interface JobQueries {
   size: { readonly query: object; readonly answer: number }
-  /** For each id or `keyPrefix`, the names of its entries: at most `COPIES_MAX`. */
-  find: { readonly query: { readonly by: 'id' | 'key'; readonly texts: readonly string[] }; readonly answer: string[][] }
-  /** `oldest` names the candidates for the job that has waited longest. Only their Stats can tell. */
-  count: { readonly query: Clocked; readonly answer: Record<JobState, number> & { readonly oldest: readonly string[] } }
+  /** For each id or `keyPrefix`, the names of its first `COPIES_MAX` entries. `last key` gives only the last one. */
+  find: {
+    readonly query: { readonly by: 'id' | 'key' | 'last key'; readonly texts: readonly string[] }
+    readonly answer: string[][]
+  }
+  /** `oldest` names the candidates for the job that has waited longest, and `eldest` more for the one that was first due. Their Stats tell. */
+  count: { readonly query: Clocked; readonly answer: Record<JobState, number> & Record<'oldest' | 'eldest', readonly string[]> }
   /**
    * `next` is the `after` of the next page, or null at the end. `zxid` is that of the first page, after which new entries are left out.
    */
@@ -48,6 +51,7 @@ export function answerQuery(index: JobIndex, query: JobQuery, scanMax: number, n
   if (query.kind === 'size') return index.size
   if (query.kind === 'count') return count(index, query, scanMax)
   if (query.kind === 'page') return page(index, query, scanMax, nameLengthMax)
+  if (query.by === 'last key') return query.texts.map((text) => [index.lastWithKey(text)?.name ?? []].flat())
   const entriesOf = (text: string): Iterable<EntryName> => (query.by === 'id' ? index.withId(text) : index.withKey(text))
   return query.texts.map((text) => Array.from(Iterator.from(entriesOf(text)).take(COPIES_MAX), ({ name }) => name))
 }
@@ -67,7 +71,14 @@ function count(index: JobIndex, { nowMs, isRankTime }: Clocked, scanMax: number)
   }
   const oldest = [first, index.retries.first, byTime.first, index.retries.from(isDelayed).next().value]
   const names = new Set(oldest.flatMap((entry) => (entry !== undefined && isDue(entry) ? entry.name : [])))
-  return { waiting: index.free.size - delayed, running: index.running.size, delayed, oldest: [...names] }
+  const eldest = new Set([index.byAge.first, index.running.first, index.retries.first].flatMap((entry) => entry?.name ?? []))
+  return {
+    waiting: index.free.size - delayed,
+    running: index.running.size,
+    delayed,
+    oldest: [...names],
+    eldest: [...eldest.difference(names)],
+  }
 }
 
 function page(index: JobIndex, query: JobQuery<'page'>, scanMax: number, nameLengthMax: number): JobQueries['page']['answer'] {

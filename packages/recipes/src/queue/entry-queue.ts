@@ -9,8 +9,8 @@ import { type WaitOptions, withCancellation, withRecipeTimeout } from '../sessio
 import { type Codec, encodeForWrite } from '../value/codec.ts'
 import type { QueueListing } from './backlog-cache.ts'
 import { deduplicationKeyPrefix, type EntryName, entryNamePrefix } from './entry-name.ts'
-import { cancelJobs, endDelay, type JobQueue, type JobSelector } from './inspect/cancel-jobs.ts'
-import { EntryWriter } from './put/entry-writer.ts'
+import { type CancelOptions, cancelJobs, endDelay, type JobQueue, type JobSelector } from './inspect/cancel-jobs.ts'
+import { EntryWriter, type NewQueueEntry } from './put/entry-writer.ts'
 import { QueueExtension } from './queue-extension.ts'
 import { QueueLimiter } from './queue-limits.ts'
 import { QueuePause } from './queue-pause.ts'
@@ -51,7 +51,7 @@ export type IfBytes<T, Yes, No> = [T] extends [NoCodec]
 export interface PutOptions extends WaitOptions {
   /**
    * While an entry with this key waits or runs, `put` adds none and returns that entry's path. The key is any string of 1 to 200
-   * characters, and is visible in the entry's name. Such a `put` reads the queue, as `take` does.
+   * characters, and is visible in the entry's name. Such a `put` needs the permission `read` on `<path>/entries`.
    */
   readonly deduplicationKey?: string
   /**
@@ -66,6 +66,12 @@ export type Job<T, Plain> = [T] extends [infer U] ? (unknown extends U ? U : [U]
 /** The type argument of a queue without a codec. Unlike `never`, it keeps such a queue from being passed as a queue of another type. */
 export interface NoCodec extends Uint8Array {
   readonly hasCodec: false
+}
+
+/** Where a new job goes in its queue. `dueMs` is 0 without a delay. */
+export interface Placement {
+  readonly rank: number
+  readonly dueMs: number
 }
 
 /** A directory of entries, the claims on them, and a wait queue. */
@@ -117,26 +123,26 @@ export class EntryQueue<T = NoCodec> {
     return [this.zk, `${this.path}/${layouts.DEAD_LETTER_DIRECTORY}`, this.#acl === OPEN_ACL ? {} : { acl: this.#acl }]
   }
 
-  /** Adds an entry via `EntryWriter`. Validates `job` here, because its type depends on the codec. `call` names the method in errors. */
-  async put(call: string, job: unknown, rank: number, dueMs: number, options: PutOptions | undefined): Promise<string | null> {
-    const key = options?.deduplicationKey
+  /** Checks and encodes a job, whose type depends on the codec. `call` names the method in errors. */
+  entryOf(call: string, job: unknown, { rank, dueMs }: Placement, key: string | undefined): NewQueueEntry {
+    const { clock, random } = this.zk.runtime
     const encoded = this.#codec === undefined ? job : encodeForWrite(this.#codec, job as T)
     const [data] = checks.checkArguments(call, { data: copiedDataRule }, [encoded as DataInput])
-    const entry = {
-      dueMs,
-      kind: entryNamePrefix(rank),
-      key: key === undefined ? null : deduplicationKeyPrefix(key),
-      data,
-      acl: this.#acl,
-    }
+    const keyPrefix = key === undefined ? null : deduplicationKeyPrefix(key)
+    const prefix = `_c_${checks.makeTimeUuid(random, dueMs || clock.nowMs())}-${keyPrefix ?? ''}${entryNamePrefix(rank)}`
+    return { prefix, dueMs, key: keyPrefix, data, acl: this.#acl }
+  }
+
+  async put(call: string, job: unknown, placement: Placement, options: PutOptions | undefined): Promise<string | null> {
+    const entry = this.entryOf(call, job, placement, options?.deduplicationKey)
     return await withRecipeTimeout(this.zk, `putting into ${this.path}`, options, (signal) =>
       EntryWriter.of(this.zk, this.path).add(entry, signal),
     )
   }
 
-  cancel(jobs: JobSelector, options: WaitOptions | undefined): Promise<boolean> {
+  cancel(jobs: JobSelector, options: CancelOptions | undefined): Promise<boolean> {
     return withRecipeTimeout(this.zk, `cancelling a job of ${this.path}`, options, (signal) =>
-      cancelJobs(this.#jobs, jobs, signal),
+      cancelJobs(this.#jobs, jobs, options?.running === true, signal),
     )
   }
 

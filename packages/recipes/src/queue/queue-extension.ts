@@ -1,7 +1,7 @@
 // Asks the servers about a queue if they have tskeeper's extension for queues (see the protocol's `queue-extension.ts`), and remembers
 // whether they have. The member's kind is known for one connection. The leader's can change at any time, and shows only in a refusal.
 
-import type { ZooKeeper } from '@tskeeper/client'
+import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import { checks, layouts, queues } from '../client-internals.ts'
 import { rootClientOf } from '../nodes/directory.ts'
 import { pause } from '../session/cancellation.ts'
@@ -34,12 +34,14 @@ export class QueueExtension {
   readonly #zk: ZooKeeper
   readonly #path: string
   readonly #entries: string
+  readonly #claims: string
   readonly #support: Support
 
   constructor(zk: ZooKeeper, path: string) {
     this.#zk = zk
     this.#path = path
     this.#entries = `${path}/${layouts.ENTRIES_DIRECTORY}`
+    this.#claims = `${path}/${layouts.CLAIMS_DIRECTORY}`
     this.#support = supportOfClient.get(rootClientOf(zk)) ?? addSupport(rootClientOf(zk))
   }
 
@@ -48,6 +50,13 @@ export class QueueExtension {
     const { member, refusedUntilMs } = this.#support
     const untilMs = refusedUntilMs.size === 0 ? undefined : refusedUntilMs.get(this.#zk.chroot + this.#path)
     return untilMs !== undefined && this.#zk.runtime.clock.monotonicMs() < untilMs ? false : member
+  }
+
+  /** Like `isUsable`, but asks the member if necessary. */
+  async probe(signal: AbortSignal | null): Promise<boolean> {
+    // A path without entries shows what the member can do, and does not make it build an index.
+    if (this.isUsable === null) await new QueueExtension(this.#zk, this.#claims).read({ kind: 'size' }, signal)
+    return this.isUsable === true
   }
 
   /** The leader lacks the extension, or a server lacks the memory for it. */
@@ -69,7 +78,16 @@ export class QueueExtension {
   /** Like `readOnce`, but waits for a connection, and until the member's index is whole. */
   async read<Answer>(read: Parameters<QueueExtension['readOnce']>[0], signal: AbortSignal | null): Promise<Answer | null> {
     for (let count = 1; this.#support.member !== false; count++) {
-      const reading = await retryAcrossSessions(this.#zk, signal, () => this.readOnce<Answer>(read))
+      const reading = await retryAcrossSessions(this.#zk, signal, () => this.readOnce<Answer>(read)).catch(
+        async (error: unknown) => {
+          // The refusal does not say which of the two directories is closed.
+          if (isZooKeeperError(error, 'NO_AUTH') && queues.showsClaims(read.kind))
+            await retryAcrossSessions(this.#zk, signal, () =>
+              this.#zk.exists(this.#entries).then(() => this.#zk.exists(this.#claims)),
+            )
+          throw error
+        },
+      )
       if (reading !== 'building') return reading && reading.answer
       await this.untilReady(count, signal)
     }

@@ -1,4 +1,4 @@
-// Pauses a queue for all consumers. A pause is the node `<queue>/_tskeeper_paused`: see `queue-setting.ts`.
+// Pauses a queue for all consumers. A pause is the node `<queue>/_tskeeper_paused` (see `queue-setting.ts`), or a `TimedPause`.
 
 import { type Acl, isZooKeeperError, READ_ACL, type ZooKeeper } from '@tskeeper/client'
 import { checks, layouts } from '../client-internals.ts'
@@ -8,52 +8,73 @@ import { createPersistentAtMostOnce } from '../nodes/persistent.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
+import { settlesWithin } from './client-wait-queue.ts'
+import { refuseParentOfQueues } from './parent-of-queues.ts'
 import { missingQueueError, type SettingWatch, settingAcl, watchSetting } from './queue-setting.ts'
 import { withFreedQuota } from './quota-reserve.ts'
+import { TimedPause } from './timed-pause.ts'
 
 export class QueuePause {
   readonly #zk: ZooKeeper
   readonly #queue: string
   readonly #path: string
   readonly #acl: readonly Acl[]
+  readonly #timed: TimedPause
 
   constructor(zk: ZooKeeper, queue: string, acl: readonly Acl[]) {
     this.#zk = zk
     this.#queue = queue
     this.#path = `${queue}/${layouts.PAUSE_NODE}`
     this.#acl = acl
+    this.#timed = new TimedPause(zk, queue, acl)
   }
 
-  async begin(signal: AbortSignal): Promise<void> {
-    await WriteOutcomeTracker.reported(this.#path, (changes) =>
-      withFreedQuota(this.#zk, this.#queue, 'store its pause', { signal }, () => this.#create(changes, signal)),
-    )
-  }
-
-  async end(signal: AbortSignal): Promise<void> {
-    await WriteOutcomeTracker.reported(this.#path, (changes) =>
-      // A retry after a lost reply must not end a newer pause.
-      writeUnlessNodeReplaced(this.#zk, this.#path, signal, (once) => changes.track(this.#zk.delete(this.#path, once))).catch(
-        (error: unknown) => {
-          if (!isZooKeeperError(error, 'NO_NODE') && !isZooKeeperError(error, 'BAD_VERSION')) throw error
-        },
+  async begin(durationMs: number | null, signal: AbortSignal): Promise<void> {
+    if (durationMs !== null && durationMs <= 0) return
+    await refuseParentOfQueues(this.#zk, this.#queue, 'paused', signal)
+    await WriteOutcomeTracker.reported(durationMs === null ? this.#path : this.#timed.path, (changes) =>
+      withFreedQuota(this.#zk, this.#queue, 'store its pause', { signal }, () =>
+        durationMs === null ? this.#create(changes, signal) : this.#timed.extend(Math.ceil(durationMs), changes, signal),
       ),
     )
   }
 
+  async end(signal: AbortSignal): Promise<void> {
+    await WriteOutcomeTracker.reported(this.#path, async (changes) => {
+      for (const path of [this.#path, this.#timed.path]) {
+        // A retry after a lost reply must not end a newer pause.
+        await writeUnlessNodeReplaced(this.#zk, path, signal, (once) => changes.track(this.#zk.delete(path, once))).catch(
+          (error: unknown) => {
+            if (!isZooKeeperError(error, 'NO_NODE') && !isZooKeeperError(error, 'BAD_VERSION')) throw error
+          },
+        )
+      }
+    })
+  }
+
   /** Asks the servers. */
   async read(signal: AbortSignal): Promise<boolean> {
-    return (await retryAcrossSessions(this.#zk, signal, () => this.#zk.exists(this.#path, { linearizable: true }))) !== null
+    const stat = await retryAcrossSessions(this.#zk, signal, () => this.#zk.exists(this.#path, { linearizable: true }))
+    return stat !== null || (await this.#timed.read(signal))
   }
 
   /** Whether consumers must not claim entries. Usually needs no request. */
   async isInEffect(signal: AbortSignal): Promise<boolean> {
-    return (await unlessAborted(signal, this.#watch().value)) !== null
+    return (await this.#restMs(this.#watch(), this.#timed.watch(), signal)) > 0
   }
 
   async untilOver(signal: AbortSignal): Promise<void> {
-    for (let watch = this.#watch(); await unlessAborted(signal, watch.value); watch = this.#watch())
-      await unlessAborted(signal, watch.ended)
+    for (;;) {
+      const [lasting, timed] = [this.#watch(), this.#timed.watch()]
+      const restMs = await this.#restMs(lasting, timed, signal)
+      if (restMs <= 0) return
+      await settlesWithin(this.#zk, restMs, [lasting.ended, timed.ended], signal)
+    }
+  }
+
+  async #restMs(lasting: SettingWatch<true>, timed: SettingWatch<number | null>, signal: AbortSignal): Promise<number> {
+    const [isPaused, endMs] = await unlessAborted(signal, Promise.all([lasting.value, timed.value]))
+    return isPaused ? Number.POSITIVE_INFINITY : endMs === null ? 0 : endMs - this.#zk.runtime.clock.monotonicMs()
   }
 
   #watch(): SettingWatch<true> {

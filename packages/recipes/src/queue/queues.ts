@@ -14,8 +14,16 @@ import { checks, layouts } from '../client-internals.ts'
 import { type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 import { coalesceReads } from '../session/coalesce-reads.ts'
 import { RANK_MAX } from './entry-name.ts'
-import { EntryQueue, type Job, type NoCodec, type PutOptions, type QueueArguments, type QueueOptions } from './entry-queue.ts'
-import { type JobSelector } from './inspect/cancel-jobs.ts'
+import {
+  EntryQueue,
+  type Job,
+  type NoCodec,
+  type Placement,
+  type PutOptions,
+  type QueueArguments,
+  type QueueOptions,
+} from './entry-queue.ts'
+import type { CancelOptions, JobSelector } from './inspect/cancel-jobs.ts'
 import {
   allFailures,
   countJobs,
@@ -26,6 +34,8 @@ import {
   type TypedFailedJob,
 } from './inspect/job-inspection.ts'
 import { type JobListOptions, type JobState, type ListedJob, listJobs } from './inspect/job-listing.ts'
+import { PREPARE_PUT } from './put/attached-writes.ts'
+import type { NewQueueEntry } from './put/entry-writer.ts'
 import type { QueueLimits } from './queue-limits.ts'
 import { QUEUE_OPTION_HINTS } from './take/attempts.ts'
 import { CONSUMER_OPTIONS_RULE, type JobHandler, type ProcessOptions } from './take/consumer.ts'
@@ -33,6 +43,12 @@ import type { TakenEntry } from './take/taken-entry.ts'
 
 /** Options of `poll` and `size`, which wait for the servers but not for entries. */
 export type PollOptions = WaitOptions
+
+/** Options of `pause`. */
+export interface PauseOptions extends WaitOptions {
+  /** Ends the pause after this many milliseconds. By default it lasts until `resume`. */
+  readonly durationMs?: number
+}
 
 /** The consumer methods that the three queues share. */
 export interface TakeSide {
@@ -112,11 +128,15 @@ const LIMITS: Rule = {
     return LIMIT_FIELDS.check(value, warn)
   },
 }
+/** A duration may be negative, as `time - Date.now()` is for a time that has passed. */
+const DURATION_MS = rules.numeric(
+  rules.duration(rules.number('a number of milliseconds up to a year, such as 10_000', -RANK_MAX, layouts.WINDOW_MS_MAX)),
+)
 const TAKE = waitOptionsRule({}, QUEUE_OPTION_HINTS)
 const TAKE_METHODS = {
-  cancel: { rejects: { jobs: JOBS, ...WAIT_METHOD_SIGNATURE.rejects } },
+  cancel: { rejects: { jobs: JOBS, options: waitOptionsRule({ running: rules.flag }) } },
   runNow: { rejects: { job: JOB, ...WAIT_METHOD_SIGNATURE.rejects } },
-  job: { rejects: { job: JOB, ...WAIT_METHOD_SIGNATURE.rejects } },
+  job: { rejects: { job: JOBS, ...WAIT_METHOD_SIGNATURE.rejects } },
   take: { rejects: { options: TAKE } },
   poll: { rejects: { options: TAKE } },
   size: WAIT_METHOD_SIGNATURE,
@@ -125,7 +145,7 @@ const TAKE_METHODS = {
   allFailures: OPTIONS_ITERATOR_SIGNATURE,
   jobCounts: WAIT_METHOD_SIGNATURE,
   jobs: { throws: { state: STATE, options: LIST_OPTIONS } },
-  pause: WAIT_METHOD_SIGNATURE,
+  pause: { rejects: { options: waitOptionsRule({ durationMs: DURATION_MS }) } },
   resume: WAIT_METHOD_SIGNATURE,
   isPaused: WAIT_METHOD_SIGNATURE,
   setLimits: { rejects: { limits: LIMITS, ...WAIT_METHOD_SIGNATURE.rejects } },
@@ -147,9 +167,14 @@ function putOptionsRule<T>(table: OptionRuleTable<T>): Rule {
   return waitOptionsRule<object>({ ...table, ...KEY }, PUT_HINTS)
 }
 
-const PUT = putOptionsRule({ delayMs: DELAY_MS })
-const PUT_WITH_PRIORITY = putOptionsRule({ priority: rules.required(countRule), delayMs: DELAY_MS })
-const PUT_WITH_DELAY = putOptionsRule({ delayMs: rules.required(DELAY_MS) })
+/** The rules for the options of `put`, and for those of an attached put, which does not wait. */
+function putRules<T>(table: OptionRuleTable<T>): Record<'put' | 'attached', Rule> {
+  return { put: putOptionsRule(table), attached: rules.options<object>({ ...table, ...KEY }, { hints: PUT_HINTS }) }
+}
+
+const PUT = putRules({ delayMs: DELAY_MS })
+const PUT_WITH_PRIORITY = putRules({ priority: rules.required(countRule), delayMs: DELAY_MS })
+const PUT_WITH_DELAY = putRules({ delayMs: rules.required(DELAY_MS) })
 const PUT_AT = putOptionsRule({ dueMs: rules.required(DUE) })
 
 /** A due time below this share of the current time is in the early 1970s, so it is a duration or a time in seconds. */
@@ -200,14 +225,14 @@ abstract class Queue<T> implements TakeSide {
   }
 
   /**
-   * Deletes a job by its id or by the path that `put` returned, also after retries, or all jobs with a key. A job that a consumer has claimed stays.
+   * Deletes a job by its id or by the path that `put` returned, also after retries, or all jobs with a key. A job that a consumer has
+   * claimed stays, unless `running` is true.
    *
    * True means that the jobs will not start again. False means that one is running, or that none was in the queue: finished and
    * failed jobs are not. After a lost reply, any job that is not in the queue counts as cancelled. The call needs a
-   * consumer's permissions and option `acl`, and free quota for a claim. With an id, a key or an outdated path, it reads the queue as
-   * `take` does.
+   * consumer's permissions and option `acl`, and free quota for a claim.
    */
-  cancel(jobs: JobSelector, options?: PollOptions): Promise<boolean> {
+  cancel(jobs: JobSelector, options?: CancelOptions): Promise<boolean> {
     return this.#entries.cancel(jobs, options)
   }
 
@@ -221,8 +246,11 @@ abstract class Queue<T> implements TakeSide {
     return this.#entries.runNow(job, options)
   }
 
-  /** Finds a waiting, delayed, running or failed job by its id or path. Gives null for a job that is finished or cancelled. */
-  job(job: string | null, options?: PollOptions): Promise<FoundJob<Job<T, Uint8Array>> | null> {
+  /**
+   * Finds a waiting, delayed, running or failed job by its id, its path or its key. Gives null for a job that is finished or cancelled.
+   * With a key, a job in the queue comes first, and then the one that failed last.
+   */
+  job(job: JobSelector, options?: PollOptions): Promise<FoundJob<Job<T, Uint8Array>> | null> {
     return withRecipeTimeout(clientOf(this), `reading a job of ${this.path}`, options, async (signal) =>
       job === null ? null : await findJob(this.#entries, job, signal),
     )
@@ -265,7 +293,10 @@ abstract class Queue<T> implements TakeSide {
    * Pauses the queue for all consumers until `resume`, also across restarts: `take` and `process` wait, and `poll` gives null. Jobs that run
    * or are being claimed finish. `put`, `cancel` and the queue `failed` go on. Does nothing if the queue is paused.
    *
-   * The pause is the node `<path>/_tskeeper_paused`, so the call needs the permission `create` on `<path>`. The node gets the option `acl`, or else
+   * With `durationMs`, the pause ends by itself, by the servers' clock. It never shortens a longer one, or ends one without a duration. It
+   * is the node `<path>/_tskeeper_paused_for`, which workers of release 0.10.0 ignore. Extending it also needs `delete` on `<path>`.
+   *
+   * The call refuses a path that is no queue, but a parent of queues. The pause is the node `<path>/_tskeeper_paused`, so it needs the permission `create` on `<path>`. The node gets the option `acl`, or else
    * the ACL of `<path>` or its nearest ancestor. If this client cannot copy that ACL, the node is read-only for everyone. A consumer that may
    * not read the node waits too, and notices its deletion within a third of the session timeout. kazoo ignores it.
    *
@@ -273,11 +304,13 @@ abstract class Queue<T> implements TakeSide {
    *
    * At a hard count quota, it uses a node that producers leave free. If there is none for about a second, it rejects with `QUOTA_EXCEEDED`.
    */
-  pause(options?: PollOptions): Promise<void> {
-    return withRecipeTimeout(clientOf(this), `pausing ${this.path}`, options, (signal) => this.#entries.pause.begin(signal))
+  pause(options?: PauseOptions): Promise<void> {
+    return withRecipeTimeout(clientOf(this), `pausing ${this.path}`, options, (signal) =>
+      this.#entries.pause.begin(options?.durationMs ?? null, signal),
+    )
   }
 
-  /** Ends the pause, if there is one. Needs the permission `delete` on `<path>`. */
+  /** Ends the pause, also a timed one. Needs the permission `delete` on `<path>`. */
   resume(options?: PollOptions): Promise<void> {
     return withRecipeTimeout(clientOf(this), `resuming ${this.path}`, options, (signal) => this.#entries.pause.end(signal))
   }
@@ -414,7 +447,7 @@ export class FifoQueue<T = NoCodec> extends Queue<T> {
     checks.checkMethods(
       FifoQueue.prototype,
       'FifoQueue.',
-      { put: { rejects: { data: rules.anything, options: PUT } }, ...TAKE_METHODS },
+      { put: { rejects: { data: rules.anything, options: PUT.put } }, ...TAKE_METHODS },
       clientOf,
     )
   }
@@ -433,7 +466,12 @@ export class FifoQueue<T = NoCodec> extends Queue<T> {
    * lost connections in a row, with `CONNECTION_LOSS` and its size.
    */
   put(data: Job<T, DataInput>, options?: PutOptions): Promise<string | null> {
-    return entriesOf(this).put('FifoQueue.put', data, 0, dueMsOf(this, options), options)
+    return entriesOf(this).put('FifoQueue.put', data, placeByPriority(this, options), options)
+  }
+
+  /** @internal */
+  [PREPARE_PUT](data: unknown, options: unknown): PreparedPut {
+    return preparePut(this, PUT.attached, placeByPriority, data, options)
   }
 }
 
@@ -452,7 +490,7 @@ export class PriorityQueue<T = NoCodec> extends Queue<T> {
     checks.checkMethods(
       PriorityQueue.prototype,
       'PriorityQueue.',
-      { put: { rejects: { data: rules.anything, options: PUT_WITH_PRIORITY } }, ...TAKE_METHODS },
+      { put: { rejects: { data: rules.anything, options: PUT_WITH_PRIORITY.put } }, ...TAKE_METHODS },
       clientOf,
     )
   }
@@ -463,13 +501,12 @@ export class PriorityQueue<T = NoCodec> extends Queue<T> {
 
   /** Adds an entry. The priority is a non-negative integer, and lower numbers are taken first. */
   put(data: Job<T, DataInput>, options: PutOptions & { readonly priority: number }): Promise<string | null> {
-    return entriesOf(this).put(
-      'PriorityQueue.put',
-      data,
-      checkRank(options.priority, 'priority'),
-      dueMsOf(this, options),
-      options,
-    )
+    return entriesOf(this).put('PriorityQueue.put', data, placeByPriority(this, options), options)
+  }
+
+  /** @internal */
+  [PREPARE_PUT](data: unknown, options: unknown): PreparedPut {
+    return preparePut(this, PUT_WITH_PRIORITY.attached, placeByPriority, data, options)
   }
 }
 
@@ -490,7 +527,7 @@ export class DelayQueue<T = NoCodec> extends Queue<T> {
       DelayQueue.prototype,
       'DelayQueue.',
       {
-        put: { rejects: { data: rules.anything, options: PUT_WITH_DELAY } },
+        put: { rejects: { data: rules.anything, options: PUT_WITH_DELAY.put } },
         putAt: { rejects: { data: rules.anything, options: PUT_AT } },
         ...TAKE_METHODS,
       },
@@ -510,18 +547,48 @@ export class DelayQueue<T = NoCodec> extends Queue<T> {
 
   /** Adds an entry that is due at `dueMs`, in milliseconds since 1970, or at once for 0. Refuses a value that can only be a duration, or seconds. */
   putAt(data: Job<T, DataInput>, options: PutOptions & { readonly dueMs: number }): Promise<string | null> {
-    const rank = checkRank(Math.ceil(options.dueMs), 'dueMs')
-    const nowMs = clientOf(this).runtime.clock.nowMs()
-    if (rank > 0 && rank < nowMs * DUE_SHARE_MIN) {
-      const message = `DelayQueue.putAt: dueMs is ${rank}, which is decades ago; it must be milliseconds since 1970, such as Date.now() + 60_000. For a duration, use put(job, { delayMs })`
-      throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
-    }
-    return entriesOf(this).put('DelayQueue.put', data, rank, rank > nowMs ? rank : 0, options)
+    return entriesOf(this).put('DelayQueue.put', data, placeByTime(this, options), options)
+  }
+
+  /** @internal */
+  [PREPARE_PUT](data: unknown, options: unknown): PreparedPut {
+    const place = (queue: Queue<T>, { delayMs = 0 }: PutOptions): Placement =>
+      placeByTime(queue, { dueMs: clientOf(queue).runtime.clock.nowMs() + delayMs })
+    return preparePut(this, PUT_WITH_DELAY.attached, place, data, options)
   }
 }
 
-function dueMsOf<T>(queue: Queue<T>, { delayMs = 0 }: PutOptions = {}): number {
-  return delayMs > 0 ? clientOf(queue).runtime.clock.nowMs() + delayMs : 0
+interface PreparedPut {
+  readonly zk: ZooKeeper
+  readonly entry: NewQueueEntry
+}
+
+function preparePut<T>(
+  queue: Queue<T>,
+  rule: Rule,
+  place: (queue: Queue<T>, options: PutOptions) => Placement,
+  data: unknown,
+  given: unknown,
+): PreparedPut {
+  const [options = {}] = checks.checkArguments('attachPut', { options: rule }, [given as PutOptions | undefined])
+  return {
+    zk: clientOf(queue),
+    entry: entriesOf(queue).entryOf('attachPut', data, place(queue, options), options.deduplicationKey),
+  }
+}
+
+function placeByPriority<T>(queue: Queue<T>, { priority = 0, delayMs = 0 }: PutOptions & { priority?: number } = {}): Placement {
+  return { rank: checkRank(priority, 'priority'), dueMs: delayMs > 0 ? clientOf(queue).runtime.clock.nowMs() + delayMs : 0 }
+}
+
+function placeByTime<T>(queue: Queue<T>, { dueMs }: { readonly dueMs: number }): Placement {
+  const rank = checkRank(Math.ceil(dueMs), 'dueMs')
+  const nowMs = clientOf(queue).runtime.clock.nowMs()
+  if (rank > 0 && rank < nowMs * DUE_SHARE_MIN) {
+    const message = `DelayQueue.putAt: dueMs is ${rank}, which is decades ago; it must be milliseconds since 1970, such as Date.now() + 60_000. For a duration, use put(job, { delayMs })`
+    throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: queue.path })
+  }
+  return { rank, dueMs: rank > nowMs ? rank : 0 }
 }
 
 function checkRank(rank: number, what: string): number {

@@ -17,6 +17,10 @@ import { backOffUntilConnected, isQuotaOrMemoryError, retryAcrossSessions } from
 const RESERVE = 3
 /** With this many free nodes, storing an entry or a failure reason leaves the reserve intact, even if it needs new directories. */
 const AMPLE_CAPACITY = RESERVE + 5
+/** With fewer free nodes than this above the ample ones, other clients' writes may use them up at any time. */
+const QUOTA_MARGIN = 256
+/** How often a busy client checks that a queue still has no quota. */
+export const QUOTA_RECHECK_MS = 1_000
 /** The number of nodes that `isEnforced` creates: enough to stay above a nearly full quota while consumers delete entries. */
 const PROBE_NODES = 32
 /** The most sibling queues in which a consumer looks for claims. */
@@ -96,6 +100,48 @@ export async function quotaErrorForPut(zk: ZooKeeper, queue: string, capacity: n
   if (stats[1] === null) await deleteEmpty(zk, [`${queue}/${layouts.RECEIPTS_DIRECTORY}`, ...(stats[2] === null ? [queue] : [])])
   const error = new ZooKeeperError('QUOTA_EXCEEDED', 'QUOTA_EXCEEDED: consumers need the last nodes', { path: queue })
   return withQuotaAdvice(error, queue, 'add an entry')
+}
+
+/** What a client knows of the queues that its acknowledgements put into, by path on the server. */
+const targetsOfClient = new WeakMap<ZooKeeper, Map<string, { unlimitedUntilMs: number; sentCount: number }>>()
+
+/**
+ * Rejects if `count` puts that commit with a job of `source` would use the reserve of `target`. Dispose of the result after the commit.
+ * Under a quota it calls `makeReceipt`, because clients that race can still use up the reserve.
+ */
+export async function admitAttachedPuts(
+  zk: ZooKeeper,
+  source: string,
+  target: string,
+  count: number,
+  acl: readonly Acl[],
+  makeReceipt: () => Promise<unknown>,
+): Promise<Disposable | null> {
+  const targets = targetsOfClient.getOrInsertComputed(rootClientOf(zk), () => new Map())
+  const nowMs = zk.runtime.clock.monotonicMs()
+  if (nowMs < (targets.get(zk.chroot + target)?.unlimitedUntilMs ?? 0)) return null
+  if (targets.size > SIBLINGS_MAX) for (const [key, { sentCount }] of targets) if (sentCount === 0) targets.delete(key)
+  const known = targets.getOrInsert(zk.chroot + target, { unlimitedUntilMs: 0, sentCount: 0 })
+  // The servers count only applied nodes, so count this client's other acknowledgements, too.
+  const othersCount = known.sentCount
+  known.sentCount += count
+  using admission = new DisposableStack()
+  admission.defer(() => (known.sentCount -= count))
+  const capacity = (await remainingNodeQuota(zk, target)) ?? Number.POSITIVE_INFINITY
+  if (!Number.isFinite(capacity)) known.unlimitedUntilMs = nowMs + QUOTA_RECHECK_MS
+  if (nodeQuotaAboveReserve(capacity - othersCount - count) >= QUOTA_MARGIN) return admission.move()
+  // Under one quota, a job that becomes one other job needs no room. Refusing it would stop the pipeline that frees the quota.
+  const isShared = Number.isFinite(await remainingNodeQuota(zk, commonAncestorOf(source, target)))
+  if (isShared && count === 1) return admission.move()
+  if (!isShared) await makeReceipt()
+  const room = capacity - othersCount - count + (isShared ? 2 : 0)
+  const refusal = nodeQuotaAboveReserve(room) < 0 ? await quotaErrorForPut(zk, target, room, acl) : null
+  if (refusal !== null) throw refusal
+  return admission.move()
+}
+
+function commonAncestorOf(path: string, other: string): string {
+  return `${other}/`.startsWith(`${path}/`) ? path || '/' : commonAncestorOf(parentPathOf(path), other)
 }
 
 /** Whether the servers enforce hard quotas (`enforceQuota`). No request reports that, so each client briefly exceeds a quota once. */

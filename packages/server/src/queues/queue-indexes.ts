@@ -12,7 +12,7 @@ import { WorkerLine } from './worker-line.ts'
 
 /** The approximate heap bytes of an empty index, and of a name besides twice its length. */
 const QUEUE_BYTES = 4096
-const NAME_BYTES = 240
+const NAME_BYTES = 270
 /** An index is dropped after it has been unused this long. A large one stays longer, because its next user would wait for the build. */
 const UNUSED_MS = 120_000
 const UNUSED_MS_PER_ENTRY = 10

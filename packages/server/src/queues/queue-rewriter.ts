@@ -5,7 +5,14 @@
 // index has only applied changes, so the prepared ones are kept beside it, and end with the leader's role.
 
 import { type MultiContext, NodeField } from '@tskeeper/core'
-import { ADMISSIONS_NODE, ATTEMPT_NODE, CLAIMS_DIRECTORY, keyPrefixOf, LIMITS_NODE } from '@tskeeper/protocol/layouts'
+import {
+  ADMISSIONS_NODE,
+  ATTEMPT_NODE,
+  CLAIMS_DIRECTORY,
+  keyPrefixOf,
+  LIMITS_NODE,
+  TIMED_PAUSE_NODE,
+} from '@tskeeper/protocol/layouts'
 import {
   CLAIM_REQUEST_NAME,
   chooseJobs,
@@ -184,7 +191,8 @@ export class QueueRewriter {
           { op: Op.delete, request: { path: child, version: -1 } },
         )
     }
-    const { limits, log, nowMs } = settings
+    const { timedPause, limits, log, nowMs } = settings
+    if (timedPause !== undefined && claimCount > 0) parts.push(...deletionOfPause(queue, changes))
     // A log from the future is rewritten even without a claim. Otherwise a clock that is set back would stop the queue for as long.
     if (limits === null || (claimCount === 0 && (log?.mtimeMs ?? 0) <= nowMs)) return parts
     // The write also fences the workers that claim by themselves.
@@ -199,12 +207,23 @@ export class QueueRewriter {
       const node = queue.find(finder, 'queue', name)
       return node === 0 ? 0 : queue.tree.nodes.getNumber(node, NodeField.MZXID)
     }
+    // A pause whose node is being deleted is over, whatever its data.
+    const pauseZxid = zxidOf(changes, TIMED_PAUSE_NODE)
+    if (pauseZxid !== 0 && pauseZxid !== zxidOf(queue, TIMED_PAUSE_NODE)) return null
     if (zxidOf(changes, LIMITS_NODE) !== zxidOf(queue, LIMITS_NODE)) return null
-    const settings = queue.settings(changes, changes.timeMs)
+    const settings = { ...queue.settings(changes, changes.timeMs), ...(pauseZxid === 0 && { timedPause: undefined }) }
     const zxid = settings.limits?.rate ? zxidOf(changes, ADMISSIONS_NODE) : null
     if (zxid === null || zxid === zxidOf(queue, ADMISSIONS_NODE)) return settings
     return zxid === log?.zxid ? { ...settings, log } : null
   }
+}
+
+/** The node of a pause that is over would keep the empty queue from being deleted. It stays if the worker may not delete it. */
+function deletionOfPause(queue: ServedQueue, changes: MultiContext): MultiPart[] {
+  const { view, bytes } = queue.prefixes.queue
+  const hasChildren = queue.tree.nodes.getInt(queue.find(changes, 'queue', TIMED_PAUSE_NODE), NodeField.CHILD_COUNT) > 0
+  if (hasChildren || !changes.isAllowed(changes.findNode(view, 0, bytes.length - 1), Perm.delete)) return []
+  return [{ op: Op.delete, request: { path: `${queue.paths.queue}/${TIMED_PAUSE_NODE}`, version: -1 } }]
 }
 
 function checkOf(path: string, version: number): MultiPart {

@@ -9,6 +9,8 @@ import {
   LIMITS_NODE,
   PAUSE_NODE,
   parseLimits,
+  parsePauseDuration,
+  TIMED_PAUSE_NODE,
 } from '@tskeeper/protocol/layouts'
 import { JobIndex, type KnownQueue, type QueueSettings } from '@tskeeper/protocol/queues'
 import { ByteWriter, utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
@@ -102,18 +104,22 @@ export class ServedQueue implements NodeFinder {
     return { index: this.index, scanMax: SCAN_MAX, interruptionsOf, ...(newer && { newer }) }
   }
 
-  /** Reads the pause and the limits, whoever may read them. The data of both nodes comes from the applied tree. */
+  /** Reads the pauses and the limits, whoever may read them. The nodes' data comes from the applied tree. */
   settings(finder: NodeFinder, nowMs: number): QueueSettings {
     const { nodes } = this.tree
     const dataOf = (node: number): Uint8Array =>
       (nodes.getInt(node, NodeField.DATA_LENGTH) <= SETTING_BYTES_MAX && this.tree.data(node)) || new Uint8Array(0)
-    const stored = this.find(this, 'queue', LIMITS_NODE)
-    const text = stored === 0 ? null : dataOf(stored)
-    const limits = text && parseLimits(utf8Read(text, 0, text.length))
+    const textOf = (node: number): string => ((data) => utf8Read(data, 0, data.length))(dataOf(node))
+    const [stored, timed] = [this.find(this, 'queue', LIMITS_NODE), this.find(this, 'queue', TIMED_PAUSE_NODE)]
+    const limits = stored === 0 ? null : parseLimits(textOf(stored))
     const claims = limits === null ? 0 : this.find(finder, 'queue', CLAIMS_DIRECTORY)
     const log = limits === null ? 0 : this.find(this, 'queue', ADMISSIONS_NODE)
     return {
       isPaused: this.find(finder, 'queue', PAUSE_NODE) !== 0,
+      timedPause:
+        timed === 0
+          ? undefined
+          : { durationMs: parsePauseDuration(textOf(timed)), ctimeMs: nodes.getNumber(timed, NodeField.CTIME) },
       limits,
       claimCount: claims === 0 ? 0 : nodes.getInt(claims, NodeField.CHILD_COUNT),
       log: log === 0 ? null : { data: dataOf(log), mtimeMs: nodes.getNumber(log, NodeField.MTIME) },

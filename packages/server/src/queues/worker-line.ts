@@ -44,7 +44,7 @@ export class WorkerLine {
   private isCheckDue = false
   private wave: TimerHandle | null = null
   private alarm: { readonly atMs: number; readonly timer: TimerHandle } | null = null
-  /** The time of the admissions' last write, and when this member first saw it. */
+  /** The time of the last write of the admissions or of a timed pause, and when this member first saw it. */
   private written = { mtimeMs: 0, seenMs: 0 }
 
   constructor(queue: ServedQueue, isRankTime: boolean, watches: Database['watches'], runtime: EventLoop) {
@@ -59,8 +59,8 @@ export class WorkerLine {
   room(): Room {
     const { clock } = this.runtime
     const settings = this.queue.settings(this.queue, clock.nowMs())
-    if (settings.log === null) return roomOf(settings)
-    const [{ mtimeMs }, nowMs] = [settings.log, clock.monotonicMs()]
+    const [mtimeMs, nowMs] = [Math.max(settings.log?.mtimeMs ?? 0, settings.timedPause?.ctimeMs ?? 0), clock.monotonicMs()]
+    if (mtimeMs === 0) return roomOf(settings)
     if (mtimeMs !== this.written.mtimeMs) this.written = { mtimeMs, seenMs: nowMs }
     return roomOf({ ...settings, nowMs: Math.max(settings.nowMs, mtimeMs + nowMs - this.written.seenMs) })
   }

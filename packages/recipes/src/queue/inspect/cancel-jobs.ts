@@ -11,10 +11,10 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { expectingErrors, layouts } from '../../client-internals.ts'
+import { type checks, expectingErrors, layouts } from '../../client-internals.ts'
 import { ensureDirectory, nodeNameOf, parentPathOf, readNode } from '../../nodes/directory.ts'
 import { hasHiddenPasswords, lastingAcl } from '../../nodes/existing-acl.ts'
-import { unlessAborted } from '../../session/cancellation.ts'
+import { unlessAborted, type WaitOptions } from '../../session/cancellation.ts'
 import { retryAcrossSessions } from '../../session/retry.ts'
 import { WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
 import { deduplicationKeyPrefix, type EntryName, jobIdOf, parseEntryName, retryEntryName } from '../entry-name.ts'
@@ -24,6 +24,12 @@ import { withFreedQuota } from '../quota-reserve.ts'
 
 /** Selects jobs to cancel: one by its id or by the path that `put` returned, or all with a deduplication key. */
 export type JobSelector = string | null | { readonly deduplicationKey: string }
+
+/** Options of `cancel`. */
+export interface CancelOptions extends WaitOptions {
+  /** Also ends a running job: its `signal` aborts, it never starts again, and it no longer counts toward `runningMax`. */
+  readonly running?: boolean
+}
 
 interface QueueLocation {
   readonly zk: ZooKeeper
@@ -37,7 +43,12 @@ export interface JobQueue extends QueueLocation {
   hasClaimsDirectory: boolean
 }
 
-export async function cancelJobs(queue: JobQueue, jobs: JobSelector, signal: AbortSignal): Promise<boolean> {
+export async function cancelJobs(
+  queue: JobQueue,
+  jobs: JobSelector,
+  endsRunning: boolean,
+  signal: AbortSignal,
+): Promise<boolean> {
   if (jobs === null) return false
   const wanted = await selectEntries(queue, jobs, signal)
   // Track the jobs by their names, so that a later job with the same key is not cancelled.
@@ -46,7 +57,12 @@ export async function cancelJobs(queue: JobQueue, jobs: JobSelector, signal: Abo
   return await WriteOutcomeTracker.reported(entriesOf(queue), async (changes) => {
     for (let entries = wanted; ; entries = await findAgain()) {
       const outcomes = []
-      for (const { name } of entries) outcomes.push(await replace(queue, name, null, changes, signal))
+      for (const { name } of entries) {
+        // The claim's delete comes first, because it needs no quota.
+        const isEnded = endsRunning && (await deleteWithClaim(queue, name, changes, signal))
+        const outcome = isEnded ? 'deleted' : await replace(queue, name, null, changes, signal)
+        outcomes.push(endsRunning && outcome === 'claimed' ? 'missing' : outcome)
+      }
       // Search again for a missing entry, which may have been renamed. If the delete's reply was lost, count it as cancelled.
       if (!outcomes.includes('missing')) return changes.count > 0 && !outcomes.includes('claimed')
     }
@@ -90,11 +106,22 @@ export async function findEntry(queue: QueueLocation, job: string, call: string,
   )
 }
 
+/** The first entry with a key, or with `last key` the last. */
+export async function findByKey(
+  queue: QueueLocation,
+  by: 'key' | 'last key',
+  key: string,
+  signal: AbortSignal,
+): Promise<EntryName | null> {
+  await unlessAborted(signal, EntryWriter.of(queue.zk, queue.path).settled(deduplicationKeyPrefix(key)))
+  return (await lookUp(queue, by, deduplicationKeyPrefix(key), signal))[0] ?? null
+}
+
 /** The entry that a path names, or null for an id. Throws for any other text. */
 function entryAt(queue: QueueLocation, job: string, call: string): EntryName | null {
   const named = job.startsWith('/') && parentPathOf(job) === entriesOf(queue) ? parseEntryName(nodeNameOf(job)) : null
   if (named !== null || layouts.isJobId(job)) return named
-  const forms = `a job's id, or the path that put has returned, below ${entriesOf(queue)}${call === 'cancel' ? ', or { deduplicationKey }' : ''}`
+  const forms = `a job's id, or the path that put has returned, below ${entriesOf(queue)}${call === 'runNow' ? '' : ', or { deduplicationKey }'}`
   throw new ZooKeeperError('BAD_ARGUMENTS', `${call} needs ${forms}, and got ${JSON.stringify(job)}`)
 }
 
@@ -121,7 +148,12 @@ async function presentEntry(
 }
 
 /** The entries with an id or a key, as new as the call. */
-async function lookUp(queue: QueueLocation, by: 'id' | 'key', text: string, signal: AbortSignal): Promise<EntryName[]> {
+async function lookUp(
+  queue: QueueLocation,
+  by: checks.queues.JobQuery<'find'>['by'],
+  text: string,
+  signal: AbortSignal,
+): Promise<EntryName[]> {
   await retryAcrossSessions(queue.zk, signal, () => queue.zk.sync(entriesOf(queue)))
   const [names = []] = await queue.extension.ask({ kind: 'find', by, texts: [text] }, signal)
   return names.flatMap((name) => parseEntryName(name) ?? [])
@@ -153,6 +185,25 @@ async function copyOf(
     path: `${entriesOf(queue)}/${retryEntryName({ firstName, attempts: 0, retryAtMs: 0 }, attempts, dueMs)}`,
     data: node.isNull ? null : node.data,
     acl: hasHiddenPasswords(own) ? queue.acl : own,
+  }
+}
+
+/** Deletes an entry and its claim together, so that no consumer can take it in between. Returns false if either is missing. */
+async function deleteWithClaim(
+  { zk, path }: JobQueue,
+  name: string,
+  changes: WriteOutcomeTracker,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const operations = [layouts.CLAIMS_DIRECTORY, layouts.ENTRIES_DIRECTORY].map(
+    (directory) => ({ type: 'delete', path: `${path}/${directory}/${name}` }) as const,
+  )
+  try {
+    await retryAcrossSessions(zk, signal, () => changes.track(zk.multi(operations, { retry: retries.none, signal })))
+    return true
+  } catch (error) {
+    if (!isZooKeeperError(error, 'NO_NODE')) throw error
+    return false
   }
 }
 

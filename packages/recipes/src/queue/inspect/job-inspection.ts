@@ -11,7 +11,7 @@ import { EntryQueue, type Job } from '../entry-queue.ts'
 import { type Failure, failureReasonPath, readFailure, sweepFailureReasons } from '../failure-reasons.ts'
 import { QueueExtension } from '../queue-extension.ts'
 import type { TakenEntry } from '../take/taken-entry.ts'
-import { findEntry } from './cancel-jobs.ts'
+import { findByKey, findEntry, type JobSelector } from './cancel-jobs.ts'
 import { type JobState, jobStateOf, type ListedJob, pagesOf, readListedJob, type Steps, stepsOf } from './job-listing.ts'
 
 /** The jobs of a queue, by state. */
@@ -26,6 +26,11 @@ export interface JobCounts {
   readonly failed: number
   /** How long the oldest waiting job has been due. Null if no job waits, or this client may not read it. */
   readonly oldestWaitingMs: number | null
+  /**
+   * The age of the oldest unfinished job, from its `firstDueMs`. It also grows for a job that hangs, or is always retried or given back, so
+   * it reveals a stuck queue. Null if no job has been due, or this client may not read it.
+   */
+  readonly oldestAgeMs: number | null
 }
 
 /** A job in the queue `failed`. */
@@ -58,33 +63,43 @@ const FAILURES_MAX = 1_000
 export async function countJobs<T>(queue: EntryQueue<T>, signal: AbortSignal): Promise<JobCounts> {
   const { zk, path } = queue
   const nowMs = zk.runtime.clock.nowMs()
-  const [{ oldest, waiting, running, delayed }, failed] = await Promise.all([
+  const [{ oldest, eldest, waiting, running, delayed }, failed] = await Promise.all([
     queue.extension.ask({ kind: 'count', nowMs, isRankTime: queue.isRankTime }, signal),
     new QueueExtension(zk, `${path}/${layouts.DEAD_LETTER_DIRECTORY}`).ask({ kind: 'size' }, signal),
   ])
-  const ageOf = async (entry: EntryName): Promise<number[]> => {
+  const read = async (entry: EntryName): Promise<{ readonly entry: EntryName; readonly ctime: number }[]> => {
     const stat = await retryAcrossSessions(zk, signal, () =>
       zk.exists(childPath(`${path}/${layouts.ENTRIES_DIRECTORY}`, entry.name)),
     ).catch((error: unknown) => (isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error)))
     // A consumer may have finished the job meanwhile.
-    return stat === null ? [] : [Math.max(0, zk.runtime.clock.nowMs() - Math.max(stat.ctime, queue.dueMs(entry)))]
+    return stat === null ? [] : [{ entry, ctime: stat.ctime }]
   }
-  const ages = (await Promise.all(oldest.flatMap((name) => parseEntryName(name) ?? []).map(ageOf))).flat()
-  return { waiting, running, delayed, failed, oldestWaitingMs: ages.length === 0 ? null : Math.max(...ages) }
+  const jobs = (await Promise.all([...oldest, ...eldest].flatMap((name) => parseEntryName(name) ?? []).map(read))).flat()
+  const ageOf = (times: number[]): number | null => (times.length === 0 ? null : Math.max(0, nowMs - Math.min(...times)))
+  const waitingSince = jobs
+    .filter(({ entry }) => oldest.includes(entry.name))
+    .map(({ entry, ctime }) => Math.max(ctime, queue.dueMs(entry)))
+  const dueSince = jobs.map(({ entry, ctime }) => layouts.firstDueMs(entry, ctime, queue.isRankTime))
+  const oldestAgeMs = ageOf(dueSince.filter((timeMs) => timeMs <= nowMs || waiting + running > 0))
+  return { waiting, running, delayed, failed, oldestWaitingMs: ageOf(waitingSince), oldestAgeMs }
 }
 
-/** Finds a job by its id, or by a path that it has had. */
+/** Finds a job by its id, its key, or a path that it has had. */
 export async function findJob<T>(
   queue: EntryQueue<T>,
-  job: string,
+  job: NonNullable<JobSelector>,
   signal: AbortSignal,
 ): Promise<FoundJob<Job<T, Uint8Array>> | null> {
   const [{ zk, path }, failed] = [queue, new EntryQueue(...queue.failed)]
-  const isFailedPath = job.startsWith(`${failed.path}/${layouts.ENTRIES_DIRECTORY}/`)
-  const [own, dead] = isFailedPath ? [jobIdOf(job), job] : [job, job.startsWith('/') ? jobIdOf(job) : job]
+  const find = (where: EntryQueue<T> | EntryQueue): Promise<EntryName | null> => {
+    if (typeof job !== 'string') return findByKey(where, where === failed ? 'last key' : 'key', job.deduplicationKey, signal)
+    // A path names the job only in its own directory.
+    const isFailedPath = job.startsWith(`${failed.path}/${layouts.ENTRIES_DIRECTORY}/`)
+    return findEntry(where, job.startsWith('/') && isFailedPath !== (where === failed) ? jobIdOf(job) : job, 'job', signal)
+  }
   // A job that is requeued between the first two searches is in neither result, so both run twice.
   for (let misses = 0; misses < 2;) {
-    const entry = await findEntry(queue, own, 'job', signal)
+    const entry = await find(queue)
     if (entry !== null) {
       const claim = await retryAcrossSessions(zk, signal, () =>
         zk.exists(`${path}/${layouts.CLAIMS_DIRECTORY}/${entry.name}`),
@@ -94,7 +109,7 @@ export async function findJob<T>(
       if (listed !== null) return Object.assign(listed, { state })
       continue
     }
-    const letter = await findEntry(failed, dead, 'job', signal)
+    const letter = await find(failed)
     const [failure] = letter === null ? [] : await readJobs(queue, failed, [letter], signal)
     if (failure !== undefined) return { ...failure, state: 'failed' }
     misses += 1

@@ -30,6 +30,8 @@ export interface ListedJob<T = Uint8Array> {
   readonly data: Uint8Array | null
   /** When the job was put, or last put back by a retry, in milliseconds since 1970. Null if the job is hidden. */
   readonly queuedAtMs: number | null
+  /** When the job was or will be first due: see `TakenEntry.firstDueMs`. Null for a hidden job whose id has no time. */
+  readonly firstDueMs: number | null
   /** When the job is or was due, in milliseconds since 1970. Null for a job without a delay. */
   readonly dueMs: number | null
   /** The attempts so far, including a running one. For a hidden job, only those up to its last retry. */
@@ -146,6 +148,7 @@ export async function readListedJob<T>(
     path,
     data: node?.data ?? null,
     queuedAtMs: node?.stat.ctime ?? null,
+    firstDueMs: node === undefined ? entry.idTimeMs || null : layouts.firstDueMs(entry, node.stat.ctime, queue.isRankTime),
     dueMs: isDelayed({ retryAtMs: dueMs }) ? dueMs : null,
     attempts: entry.attempts + (node === undefined ? 0 : Math.max(0, layouts.claimCountOf(node.stat))),
     worker: claim === undefined ? null : workerOf(claim),

@@ -45,8 +45,8 @@ import { nodeQuotaAboveReserve, quotaErrorForPut, remainingNodeQuota } from '../
 
 /** A new entry. */
 export interface NewQueueEntry {
-  /** The part of the entry's name between its unique prefix and its sequence number. */
-  readonly kind: string
+  /** The entry's name without its delay prefix and sequence number. Retries never change this part. */
+  readonly prefix: string
   /** When a delayed entry is due; otherwise 0. */
   readonly dueMs: number
   /** The `deduplicationKeyPrefix` of its deduplication key, or null. */
@@ -59,8 +59,6 @@ export interface NewQueueEntry {
 interface PendingEntry extends NewQueueEntry {
   /** Aborted when the caller cancels. */
   readonly signal: AbortSignal
-  /** The entry's name without its delay prefix and sequence number. Retries never change this part. */
-  readonly prefix: string
   /** Gets the entry's path, or null if the reply was lost and the entry was already consumed. */
   readonly resolve: (path: string | null) => void
   readonly reject: (error: unknown) => void
@@ -106,8 +104,8 @@ const OVERTAKEN_MS_MAX = 20
  * A server that reports no request limit drops the connection at a longer write. So after this many lost connections in a row, a batch
  * is split, and a single entry with more than `SMALL_DATA_BYTES` is given up. No usable server refuses a smaller one.
  */
-const LOSSES_MAX = 5
-const SMALL_DATA_BYTES = 1024
+export const LOSSES_MAX = 5
+export const SMALL_DATA_BYTES = 1024
 /** The most queues in which a client keeps a receipt. Beyond that, the least recently used receipt is deleted. */
 const WRITERS_MAX = 64
 
@@ -130,6 +128,7 @@ export class EntryWriter {
   /** Whether other producers have raced this one for keys, so that it takes its next turn in the wait queue. */
   #hasRivals = false
   #receipt: Receipt | null = null
+  #makingReceipt: Promise<Receipt> | null = null
 
   private constructor(zk: ZooKeeper, path: string) {
     this.#zk = zk
@@ -171,9 +170,8 @@ export class EntryWriter {
    */
   async add(entry: NewQueueEntry, signal: AbortSignal): Promise<string | null> {
     signal.throwIfAborted()
-    const prefix = `_c_${makeUuid(this.#zk.runtime.random)}-${entry.key ?? ''}${entry.kind}`
     let pending!: PendingEntry
-    const adding = new Promise<string | null>((resolve, reject) => (pending = { ...entry, prefix, signal, resolve, reject }))
+    const adding = new Promise<string | null>((resolve, reject) => (pending = { ...entry, signal, resolve, reject }))
     this.#pending.add(pending)
     const { key } = entry
     if (key !== null) {
@@ -253,7 +251,7 @@ export class EntryWriter {
     // A member's index has no such limit.
     const check = async (stat: Stat | null): Promise<void> => {
       const size = stat?.numChildren ?? 0
-      if (size > BACKLOG_TESTED_MAX && !(await this.#hasExtension())) warnIfQueueTooLong(this.#zk, this.#entries, size)
+      if (size > BACKLOG_TESTED_MAX && !(await this.hasExtension())) warnIfQueueTooLong(this.#zk, this.#entries, size)
     }
     this.#zk
       .exists(this.#entries)
@@ -261,10 +259,19 @@ export class EntryWriter {
       .catch(() => undefined)
   }
 
-  async #hasExtension(): Promise<boolean> {
-    // A path without entries shows what the member can do, without making it build an index.
-    if (this.#extension.isUsable === null) await new QueueExtension(this.#zk, this.#receipts).read({ kind: 'size' }, null)
-    return this.#extension.isUsable === true
+  /** Whether the leader can look keys up. */
+  hasExtension(): Promise<boolean> {
+    return this.#extension.probe(null)
+  }
+
+  /** The path of a receipt of this client, for a transaction that it does not count. */
+  async receipt(acl: readonly Acl[]): Promise<string> {
+    return (this.#receipt ?? (await this.#makeReceipt(acl))).path
+  }
+
+  /** A transaction has found this receipt missing. */
+  forgetReceipt(path: string): void {
+    if (this.#receipt?.path === path) this.#receipt = null
   }
 
   async #refusal(capacity: number): Promise<unknown> {
@@ -304,8 +311,8 @@ export class EntryWriter {
     try {
       for (let failures = 1; ; failures += 1) {
         if (isUnwanted()) return []
-        const receipt = this.#receipt ?? (await this.#makeReceipt(batch))
-        const isByLeader = batch.some(({ key }) => key !== null) && (await this.#hasExtension())
+        const receipt = this.#receipt ?? (await this.#makeReceipt(batch[0]?.acl ?? []))
+        const isByLeader = batch.some(({ key }) => key !== null) && (await this.hasExtension())
         using waiter = this.#hasRivals && !isByLeader && !isLost ? await this.#untilTurn(batch) : null
         // After a lost reply, the same transaction must be repeated.
         if (!isLost || plan === null) plan = await this.#plan(batch, isByLeader)
@@ -365,9 +372,14 @@ export class EntryWriter {
     return this.#waitQueue.mayLeave === true
   }
 
-  async #makeReceipt([first]: readonly PendingEntry[]): Promise<Receipt> {
+  /** Concurrent calls get the same one. */
+  #makeReceipt(acl: readonly Acl[]): Promise<Receipt> {
+    return (this.#makingReceipt ??= this.#createReceipt(acl).finally(() => (this.#makingReceipt = null)))
+  }
+
+  async #createReceipt(acl: readonly Acl[]): Promise<Receipt> {
     for (;;) {
-      const create = { path: childPath(this.#receipts, makeUuid(this.#zk.runtime.random)), data: '', acl: first?.acl ?? [] }
+      const create = { path: childPath(this.#receipts, makeUuid(this.#zk.runtime.random)), data: '', acl }
       const stat = await retryAcrossSessions(this.#zk, null, () => createEphemeral(this.#zk, create, null))
       if (stat === null) continue
       this.#receipt = { path: create.path, sessionId: stat.ephemeralOwner, version: stat.version }
@@ -378,41 +390,55 @@ export class EntryWriter {
   /** Selects the entries to add. Skips those whose deduplication key is already in the queue, or earlier in the batch. */
   async #plan(batch: readonly PendingEntry[], isByLeader: boolean): Promise<Plan> {
     if (batch.every(({ key }) => key === null)) return { added: batch, present: new Map(), keysVersion: null }
-    let [keysVersion, present] = [BY_LEADER, new Map<string | null, string>()]
-    if (!isByLeader) {
-      // Without `sync`, a lagging server could still list a finished entry, and the new job would be dropped as its duplicate.
-      const [, stat] = await retryAcrossSessions(this.#zk, null, () =>
-        Promise.all([this.#zk.sync(this.#receipts), this.#zk.exists(this.#receipts)]),
-      )
-      keysVersion = stat?.version ?? 0
-      // Keep this a round trip of its own. A producer that saved it would win every race against those that wait for their turn.
-      present = await this.#find(
-        'key',
-        batch.flatMap(({ key }) => key ?? []),
-      )
-    }
+    const { keysVersion, present } = await this.readKeys(batch, isByLeader)
     const keys = new Set(present.keys())
     const added = batch.filter(({ key }) => key === null || (!keys.has(key) && keys.add(key)))
     return { added, present, keysVersion }
   }
 
+  /** Which of the entries' keys are taken, unless the leader will find that out. The entries at the paths `ignored` do not count. */
+  async readKeys(
+    entries: readonly NewQueueEntry[],
+    isByLeader: boolean,
+    ignored: readonly string[] = [],
+  ): Promise<Pick<Plan, 'present'> & { readonly keysVersion: number }> {
+    if (isByLeader) return { keysVersion: BY_LEADER, present: new Map() }
+    // Without `sync`, a lagging server could still list a finished entry, and the new job would be dropped as its duplicate.
+    const [, stat] = await retryAcrossSessions(this.#zk, null, () =>
+      Promise.all([this.#zk.sync(this.#receipts), this.#zk.exists(this.#receipts)]),
+    )
+    // Keep this a round trip of its own. A producer that saved it would win every race against those that wait for their turn.
+    return {
+      keysVersion: stat?.version ?? 0,
+      present: await this.#find(
+        'key',
+        entries.flatMap(({ key }) => key ?? []),
+        ignored,
+      ),
+    }
+  }
+
   /** The paths of the entries that have these ids or keys. */
-  async #find(by: 'id' | 'key', texts: readonly string[]): Promise<Map<string | null, string>> {
-    const found = texts.length === 0 ? [] : await this.#extension.ask({ kind: 'find', by, texts }, null)
-    return new Map(found.flatMap(([name], at) => (name === undefined ? [] : [[texts[at] ?? '', childPath(this.#entries, name)]])))
+  async #find(by: 'id' | 'key', all: readonly string[], ignored: readonly string[] = []): Promise<Map<string | null, string>> {
+    const paths = new Map<string | null, string>()
+    for (let start = 0; start < all.length; start += queues.BATCH_MAX) {
+      const texts = all.slice(start, start + queues.BATCH_MAX)
+      for (const [at, names] of (await this.#extension.ask({ kind: 'find', by, texts }, null)).entries()) {
+        const path = names.map((name) => childPath(this.#entries, name)).find((each) => !ignored.includes(each))
+        if (path !== undefined) paths.set(texts[at] ?? '', path)
+      }
+    }
+    return paths
   }
 
   async #commit({ added, keysVersion }: Plan, receipt: Receipt, losses: Losses): Promise<(string | null)[]> {
-    const transaction = this.#zk.transaction().set(receipt.path, '', { version: receipt.version })
-    if (keysVersion !== null) transaction.set(this.#receipts, '', { version: keysVersion })
-    for (const { prefix, dueMs, data, acl } of added) {
-      const name = dueMs > 0 ? layouts.retryName({ firstName: prefix, attempts: 0, retryAtMs: 0 }, 0, dueMs) : prefix
-      transaction.create(childPath(this.#entries, name), data, { mode: 'persistent-sequential', acl })
-    }
-    if (keysVersion === BY_LEADER) transaction.check(this.#entries, queues.QUEUE_MARKER)
+    const operations: TransactionOperation[] = [{ type: 'set', path: receipt.path, data: '', version: receipt.version }]
+    if (keysVersion !== null) operations.push({ type: 'set', path: this.#receipts, data: '', version: keysVersion })
+    for (const entry of added) operations.push(creationOf(this.#entries, entry))
+    if (keysVersion === BY_LEADER) operations.push({ type: 'check', path: this.#entries, version: queues.QUEUE_MARKER })
     using limit = losses.areCounted ? abortAfterLosses(this.#zk, losses) : null
     const results = await expectingErrors(() =>
-      transaction.commit({ retry: retries.none, ...(limit && { signal: limit.signal }) }),
+      this.#zk.multi(operations, { retry: retries.none, ...(limit && { signal: limit.signal }) }),
     )
     receipt.version = (receipt.version + 1) | 0
     const first = keysVersion === null ? 1 : 2
@@ -472,6 +498,11 @@ export class EntryWriter {
     this.#receipt = null
     if (receipt !== null) deleteOwnEphemeralWithinSessionTimeout(this.#zk, receipt).catch(() => undefined)
   }
+}
+
+export function creationOf(directory: string, { prefix, dueMs, data, acl }: NewQueueEntry): TransactionOperation {
+  const name = dueMs > 0 ? layouts.retryName({ firstName: prefix, attempts: 0, retryAtMs: 0 }, 0, dueMs) : prefix
+  return { type: 'create', path: childPath(directory, name), data, mode: 'persistent-sequential', acl }
 }
 
 /** The path for each entry of a batch. `paths` are those of `plan.added`. A duplicate gets the path of the entry with its key. */

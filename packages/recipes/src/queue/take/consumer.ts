@@ -20,13 +20,20 @@ import { mayBeAtCountQuota } from '../quota-reserve.ts'
 import { QUEUE_OPTION_HINTS } from './attempts.ts'
 import { CrashIsolation, type QueueSettings } from './crash-isolation.ts'
 import { giveBackDelayOf, isAbortBy } from './give-back-error.ts'
-import { logFieldsOf, type TakenEntry } from './taken-entry.ts'
+import { FULL_TARGET_MS, logFieldsOf, type TakenEntry } from './taken-entry.ts'
 import type { ConsumerSlots } from './taker-states.ts'
 
 /** One attempt at a job. */
-export interface JobContext extends Pick<TakenEntry, 'id' | 'path' | 'attempt' | 'fencingToken'> {
+export interface JobContext extends Pick<TakenEntry, 'id' | 'path' | 'attempt' | 'firstDueMs' | 'fencingToken'> {
   /** Aborted when the claim is lost, and with `TIMEOUT` when the time is up. A shutdown does not abort it. */
   readonly signal: AbortSignal
+  /**
+   * As `TakenEntry.attachPut`: the job is put exactly once, if and when this one is done. If the queue is full, this job runs again after
+   * five seconds, without an attempt. Any other refusal fails the attempt.
+   */
+  readonly attachPut: TakenEntry['attachPut']
+  /** As `attachPut`, for operations as `zk.multi` takes them. */
+  readonly attach: TakenEntry['attach']
 }
 
 /** Does a job. The job is done if the handler returns before its signal is aborted, and has failed if it throws. */
@@ -72,7 +79,7 @@ export interface ProcessOptions {
  * The state of a claimed job.
  *
  *   running --+-- leaving: a first attempt has succeeded, and claims for its slot may follow its acknowledgement
- *             +-- finishing: a later attempt has succeeded, and `CrashIsolation` may defer other jobs until it is acknowledged
+ *             +-- finishing: it keeps its slot until the reply, because its attached writes may fail, or `CrashIsolation` defer other jobs
  *             +-- returning --- held: it could not be moved, so it keeps its claim for its delay, but frees its slot
  */
 type JobState = 'running' | 'leaving' | 'finishing' | 'returning' | 'held'
@@ -118,12 +125,16 @@ export const CONSUMER_OPTIONS_RULE: Rule = checks.endlessOptions<ProcessOptions>
 )
 
 /** `signal` is an own property, because programs may spread the context. */
-function contextOf({ id, path, attempt, fencingToken }: TakenEntry, signalOf: () => AbortSignal): JobContext {
+function contextOf(entry: TakenEntry, signalOf: () => AbortSignal): JobContext {
+  const { id, path, attempt, firstDueMs, fencingToken } = entry
   return {
     id,
     path,
     attempt,
+    firstDueMs,
     fencingToken,
+    attachPut: (queue, ...put) => entry.attachPut(queue, ...put),
+    attach: (...operations) => entry.attach(...operations),
     get signal() {
       return signalOf()
     },
@@ -304,7 +315,7 @@ export class Consumer<T> implements ConsumerSlots {
     } catch (error) {
       return this.#afterFailure(slot, error)
     }
-    const isFirst = entry.attempt === 1
+    const isFirst = entry.attempt === 1 && entry.attached === null
     // Await nothing before the acknowledgement is sent: the program may be about to close the client.
     if (isFirst && this.#freeSlots === 0 && this.#counts.leaving + this.#counts.finishing === 0)
       this.#listing ??= this.#source.list(signal)
@@ -315,7 +326,12 @@ export class Consumer<T> implements ConsumerSlots {
     try {
       await acknowledging
     } catch (error) {
-      await this.#afterRefusedAcknowledgement(entry, error)
+      const refusal = entry.attached?.refusal
+      if (refusal === 'other') return await this.#afterFailure(slot, error)
+      if (refusal !== 'full') return await this.#afterRefusedAcknowledgement(entry, error)
+      const message = `the job ${entry.path} is done, but a queue has no room for its put, so it runs again`
+      checks.warnOfIncident(this.#zk, 'full queue', message, logFieldsOf(entry.path, error))
+      await this.#return(slot, this.#putBack(slot, entry.postpone(FULL_TARGET_MS), FULL_TARGET_MS, false))
     }
   }
 
@@ -328,7 +344,7 @@ export class Consumer<T> implements ConsumerSlots {
         logFieldsOf(path, error),
       )
     if (signal.aborted) {
-      if (!isCausedByAbort(error, signal)) report('has lost its claim, and returns to the queue')
+      if (!isCausedByAbort(error, signal)) report('has lost its claim, and returns to the queue unless it was cancelled')
       return entry.release()
     }
     const wishedMs = giveBackDelayOf(error)
@@ -348,7 +364,7 @@ export class Consumer<T> implements ConsumerSlots {
   async #afterRefusedAcknowledgement(entry: TakenEntry, error: unknown): Promise<void> {
     await using _ = entry
     if (!isSessionExpiredError(error)) throw error
-    const message = `the job ${entry.path} is done, but its claim was lost, so it may run again`
+    const message = `the job ${entry.path} is done, but its claim was lost, so it may run again unless it was cancelled`
     checks.warnOfIncident(this.#zk, 'lost claim', message, logFieldsOf(entry.path))
   }
 

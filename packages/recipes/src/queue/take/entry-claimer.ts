@@ -32,7 +32,7 @@ import type { ContenderNode } from '../../wait-queue/contender-node.ts'
 import type { Waiter } from '../client-wait-queue.ts'
 import { type EntryName, parseEntryName } from '../entry-name.ts'
 import { failureReasonPath, readFailure } from '../failure-reasons.ts'
-import { nodeQuotaAboveReserve, remainingNodeQuota, withFreedQuota } from '../quota-reserve.ts'
+import { nodeQuotaAboveReserve, QUOTA_RECHECK_MS, remainingNodeQuota, withFreedQuota } from '../quota-reserve.ts'
 import { countJobAttempt } from './attempts.ts'
 import { logFieldsOf, type SourceQueue, TakenEntry } from './taken-entry.ts'
 
@@ -49,8 +49,6 @@ const TRANSACTION_BYTES_MAX = 32 * 1024
 const CLAIM_BYTES = 200
 /** A transaction can exceed a count quota. So it uses only a share of the rest, and those of this many consumers fit at once. */
 const CONSUMERS_MAX = 16
-/** How often a busy consumer checks that its queue still has no quota. */
-const QUOTA_RECHECK_MS = 1_000
 
 const ONCE = { retry: retries.none }
 const NO_TERMS: ClaimTerms = { fence: null, waiter: null }
@@ -436,7 +434,12 @@ export class EntryClaimer {
     const { count, undo } = countJobAttempt(this.#zk, path, stat, isCounted)
     const attempt = name.attempts + count
     const deliver = (failure: TakenEntry['failure']): Promise<void> | null => {
-      const entry = new TakenEntry(this.#zk, this.#queue, { name, path, data, attempt, failure, undo }, claim)
+      const entry = new TakenEntry(
+        this.#zk,
+        this.#queue,
+        { name, path, data, attempt, failure, undo, ctimeMs: stat.ctime },
+        claim,
+      )
       slot.state = attempt <= this.#queue.attemptsMax ? entry : 'spent'
       return slot.state === entry ? null : this.#failExhausted(entry)
     }

@@ -29,7 +29,13 @@ import {
   type WaitOptions,
   withCancellation,
 } from '../../session/cancellation.ts'
-import { backOffUntilConnected, isSessionExpiredError, isTransientError, retryInSession } from '../../session/retry.ts'
+import {
+  backOffUntilConnected,
+  isQuotaOrMemoryError,
+  isSessionExpiredError,
+  isTransientError,
+  retryInSession,
+} from '../../session/retry.ts'
 import { sessionStatus, untilDoneOrSessionMayHaveExpired } from '../../session/session-monitor.ts'
 import { markMaybeApplied, WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
 import type { ContenderNode } from '../../wait-queue/contender-node.ts'
@@ -43,6 +49,7 @@ import {
   retryEntryName,
 } from '../entry-name.ts'
 import { type Failure, failureReasonPath, maybeSweepFailureReasons } from '../failure-reasons.ts'
+import { AttachedWrites, attachedPutOf, type QueueWithPut } from '../put/attached-writes.ts'
 import { hasQuotaForFailureReason, withFreedQuota } from '../quota-reserve.ts'
 import type { Acknowledgements } from './acknowledgements.ts'
 import type { JobAttempt } from './attempts.ts'
@@ -65,6 +72,12 @@ interface Successor {
 
 type EndReason = 'acknowledging' | 'retrying' | 'failing' | 'requeuing'
 
+/** The delay of a job whose attached put has found its queue full. */
+export const FULL_TARGET_MS = 5_000
+
+const OPERATION = rules.rule("an operation such as { type: 'set', path, data }", (value) =>
+  ['create', 'set', 'delete', 'check'].includes(Object(value).type),
+)
 const FAIL_OPTIONS = waitOptionsRule({ reason: rules.anything })
 /** `fail(error)` means `fail({ reason: error })`. */
 const FAIL: Rule = {
@@ -112,6 +125,11 @@ export class TakenEntry implements AsyncDisposable {
   readonly path: string
   /** How often consumers have taken the entry, including this time: 1 at first. kazoo's attempts do not count. */
   readonly attempt: number
+  /**
+   * When the job was first due, in milliseconds since 1970 by its producer's clock. Retries do not change it, so it tells the job's age.
+   * For a job of kazoo or of release 0.10.0, it is the time of its last retry.
+   */
+  readonly firstDueMs: number
   /** Why and when the job failed, for an entry of the queue `failed`. Otherwise null. */
   readonly failure: Failure | null
   readonly #zk: ZooKeeper
@@ -121,6 +139,7 @@ export class TakenEntry implements AsyncDisposable {
   /** The shared transaction of the acknowledgement, and whether it has succeeded. */
   #sharing: Promise<void> | null = null
   #isDeleted = false
+  #attached: AttachedWrites | null = null
   readonly #queue: SourceQueue
   readonly #name: EntryName
   readonly #undoAttempt: JobAttempt['undo']
@@ -141,6 +160,8 @@ export class TakenEntry implements AsyncDisposable {
         postpone: null,
         guard: null,
         finish: null,
+        attach: null,
+        attachPut: null,
         toJSON: null,
       },
       (self) => self.#zk,
@@ -151,13 +172,15 @@ export class TakenEntry implements AsyncDisposable {
   constructor(
     zk: ZooKeeper,
     queue: SourceQueue,
-    entry: Pick<TakenEntry, 'path' | 'data' | 'attempt' | 'failure'> & Pick<JobAttempt, 'undo'> & { readonly name: EntryName },
+    entry: Pick<TakenEntry, 'path' | 'data' | 'attempt' | 'failure'> &
+      Pick<JobAttempt, 'undo'> & { readonly name: EntryName; readonly ctimeMs: number },
     claim: ContenderNode,
   ) {
     this.#zk = zk
     this.path = entry.path
     this.data = entry.data
     this.attempt = entry.attempt
+    this.firstDueMs = layouts.firstDueMs(entry.name, entry.ctimeMs, queue.terms.isRankTime)
     this.failure = entry.failure
     this.#name = entry.name
     this.#undoAttempt = entry.undo
@@ -217,15 +240,63 @@ export class TakenEntry implements AsyncDisposable {
     return this.#node.czxid
   }
 
+  /** @internal Whether the acknowledgement has attached writes, and why they were refused. */
+  get attached(): Pick<AttachedWrites, 'refusal'> | null {
+    return this.#attached
+  }
+
+  /**
+   * Adds a job to another queue of the same client when this one is acknowledged, in the same transaction. So the next stage of a
+   * pipeline gets the job exactly once. The arguments after the queue are those of its `put`, without a signal or a deadline. If the
+   * `deduplicationKey` is taken, the acknowledgement succeeds without this put.
+   *
+   * The call only notes the put. `retry`, `fail` and `release` drop it.
+   */
+  attachPut<Queue extends QueueWithPut>(queue: Queue, ...put: Parameters<Queue['put']>): void {
+    this.#attach('attachPut', [attachedPutOf(this.#zk, queue, put)])
+  }
+
+  /** Like `attachPut`, for operations as `zk.multi` takes them. */
+  attach(...operations: readonly TransactionOperation[]): void {
+    const copy = (operation: TransactionOperation): TransactionOperation => {
+      const { data } = Object(operation)
+      return data instanceof Uint8Array
+        ? ({ ...operation, data: new Uint8Array(data) } as TransactionOperation)
+        : { ...operation }
+    }
+    this.#attach(
+      'attach',
+      operations.map((operation) => copy(checks.checkArguments('attach', { operation: OPERATION }, [operation])[0])),
+    )
+  }
+
+  #attach(call: string, writes: Parameters<AttachedWrites['add']>[0]): void {
+    if (this.#endings.size > 0) {
+      const message = `${call}: the job ${this.path} has ended, so nothing can commit with it: attach before the job's end`
+      throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
+    }
+    ;(this.#attached ??= new AttachedWrites(this.#zk, this.#queue.path)).add(writes)
+  }
+
   /**
    * Marks the work as done by deleting the entry, provided that this client still has the claim.
    *
    * Rejects with `SESSION_EXPIRED` if the claim was lost. Another client then takes the entry, unless the error has
    * `mayHaveBeenApplied` and the deletion did succeed. After a cancelled call (signal, deadline), the deletion continues while
    * the session lives, and another call waits for the same deletion.
+   *
+   * Attached writes commit with the deletion, or nothing does. If a queue has no room for an attached put, the job is put back for a few
+   * seconds without an attempt, and the call rejects with `QUOTA_EXCEEDED` or `SYSTEM_ERROR`. After any other refusal, this client still
+   * has the entry.
    */
   acknowledge(options?: WaitOptions): Promise<void> {
-    return this.#end('acknowledging', options, null)
+    const acknowledging = this.#end('acknowledging', options, null)
+    if (this.#attached === null) return acknowledging
+    return acknowledging.catch(async (error: unknown) => {
+      if (this.#attached?.refusal === 'full' && isQuotaOrMemoryError(error))
+        await this.postpone(FULL_TARGET_MS).catch(() => undefined)
+      throw error
+    })
   }
 
   /** @internal `acknowledge` without the checks of a public call. */
@@ -350,7 +421,11 @@ export class TakenEntry implements AsyncDisposable {
 
   #endFirst(successor: Successor | null): Promise<void> {
     const mayShare =
-      successor === null && typeof this.failure?.reason !== 'string' && this.#zk.state === 'connected' && !this.isOver
+      successor === null &&
+      this.#attached === null &&
+      typeof this.failure?.reason !== 'string' &&
+      this.#zk.state === 'connected' &&
+      !this.isOver
     if (!mayShare) return this.#replace(successor)
     let repeating: Promise<void> | undefined
     const repeat = (isAmbiguous = false): Promise<void> => (repeating ??= this.#replace(null, { isAmbiguous }))
@@ -400,11 +475,14 @@ export class TakenEntry implements AsyncDisposable {
         else await withFreedQuota(this.#zk, this.#queue.path, 'move an entry', { ownClaims: 1 }, commit)
         break
       } catch (error) {
+        const attached = successor === null ? this.#attached : null
+        if (attached?.refusal) throw error
         const isMissing = isZooKeeperError(error, 'NO_NODE')
         if (isMissing && error.path === claimPath) this.#claim.noteDeleted()
         pathWithoutParent = isMissing ? [successor?.path, successor?.reason?.path].find((path) => path === error.path) : undefined
         if (pathWithoutParent !== undefined) continue
-        if (isAmbiguous && isMissing && (await this.#isEntryGone())) break
+        // A missing entry does not prove that the attached writes were made: the job may have been cancelled.
+        if (isAmbiguous && isMissing && attached === null && (await this.#isEntryGone())) break
         isAmbiguous ||= isZooKeeperError(error) && error.mayHaveBeenApplied
         if (isTransientError(error)) await backOffUntilConnected(this.#zk, null, failures)
         // Retry without the nodes that store failure reasons: an ACL, a quota or the size limit may have rejected only those operations.
@@ -438,13 +516,16 @@ export class TakenEntry implements AsyncDisposable {
       if (reason !== undefined && leftover !== null) operations.push({ type: 'delete', path: reason.path })
       // The failure reason may quote the entry's data, so its node gets the entry's ACL.
       if (reason !== undefined) operations.push({ type: 'create', path: reason.path, data: reason.text, acl: options.acl })
-      this.#checkClaim()
     }
     const ownReason = hasReasons ? failureReasonPath(this.#queue.path, this.#name) : null
     const staysInQueue = successor !== null && parentPathOf(successor.path) === parentPathOf(this.path)
     if (ownReason !== null && !staysInQueue) operations.push({ type: 'delete', path: ownReason })
-    const commit = (once: OperationOptions): Promise<unknown> => expectingErrors(() => this.#zk.multi(operations, once))
-    if (!(await claim.attempt((once) => changes.track(this.#claim.deletedBy(commit(once)))))) this.#throwLoss()
+    const send = async (all: readonly TransactionOperation[]): Promise<void> => {
+      const commit = (once: OperationOptions): Promise<unknown> => expectingErrors(() => this.#zk.multi(all, once))
+      this.#checkClaim()
+      if (!(await claim.attempt((once) => changes.track(this.#claim.deletedBy(commit(once)))))) this.#throwLoss()
+    }
+    await (successor === null && this.#attached !== null ? this.#attached.commit(operations, send) : send(operations))
   }
 
   #throwLoss(): never {
@@ -528,6 +609,6 @@ function isLoss(error: unknown): boolean {
 }
 
 function lost(path: string, mayHaveBeenApplied: boolean, cause: unknown): ZooKeeperError {
-  const message = `the claim of ${path} was lost: another consumer may take the entry`
+  const message = `the claim of ${path} was lost: another consumer may take the entry, unless it was cancelled`
   return new ZooKeeperError('SESSION_EXPIRED', message, { path, mayHaveBeenApplied, cause })
 }
