@@ -109,7 +109,8 @@ export function chooseJobs(queue: KnownQueue, room: Pick<Room, 'count'>, terms: 
 function* inTurn(queue: KnownQueue, terms: WorkerTerms, onLater: (atMs: number) => void): Generator<EntryName> {
   const { nowMs, isRankTime, yielding } = terms
   const [skipped, demoted, last] = [new Set(terms.skipped), new Set(terms.demoted), [] as EntryName[]]
-  function* due(entries: Iterable<EntryName>, isOld: boolean, endsAt: (entry: EntryName) => boolean): Lane {
+  /** `order` is the time by which the entries are sorted, if any. Behind an entry that waits for that time, none is due earlier. */
+  function* due(entries: Iterable<EntryName>, isOld: boolean, order: 'rank' | 'retryAtMs' | null): Lane {
     let left = queue.scanMax
     for (const entry of entries) {
       if (isOld && queue.newer?.names.has(entry.name)) continue
@@ -118,19 +119,19 @@ function* inTurn(queue: KnownQueue, terms: WorkerTerms, onLater: (atMs: number) 
       if (atMs > nowMs) onLater(atMs)
       else if (demoted.has(entry.name)) last.push(entry)
       else if (!skipped.has(entry.name)) yield entry
-      if (atMs > nowMs && endsAt(entry)) return
+      if (atMs > nowMs && order !== null && entry[order] === atMs) return
     }
   }
   const compareFailing = isRankTime ? compareRetries : compareRepeaters
   const [others, repeaters]: [Lane[], Lane[]] = [[], []]
   for (const index of queue.newer === undefined ? [queue.index] : [queue.index, queue.newer.index]) {
     const isOld = index === queue.index
-    others.push(due(index.ready.from(), isOld, ({ rank }) => isRankTime && rank > nowMs))
+    others.push(due(index.ready.from(), isOld, isRankTime ? 'rank' : null))
     if (index.retries.size === 0) continue
     const failing = (isRankTime ? index.repeatersByTime : index.repeatersByRank).from()
-    repeaters.push(due(failing, isOld, ({ retryAtMs }) => isRankTime && retryAtMs > nowMs))
+    repeaters.push(due(failing, isOld, isRankTime ? 'retryAtMs' : null))
     // These are due for a worker whose clock is ahead.
-    const early = [...due(index.unreached(), isOld, ({ retryAtMs }) => retryAtMs > nowMs)]
+    const early = [...due(index.unreached(), isOld, 'retryAtMs')]
     others.push(
       early
         .filter((entry) => !isRepeatedRetry(entry))

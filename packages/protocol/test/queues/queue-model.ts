@@ -1,0 +1,110 @@
+// Random histories of a queue, and a naive model of it: a set of names, which each question filters and sorts anew.
+
+import * as fc from 'fast-check'
+import { compareEntries, type EntryName, entryPrefix, keyPrefix, parseEntryName } from '../../src/layouts/queue.ts'
+import { JobIndex } from '../../src/queues/job-index.ts'
+
+const EPOCH_MS = 1_800_000_000_000
+export const IDS: readonly string[] = ['a', 'b', 'c', 'd'].map((digit) => digit.repeat(36))
+export const KEYS: readonly string[] = ['one', 'a/b', 'key=one='].map(keyPrefix)
+
+/** Clocks and due times are close together, so that they often tie, and step back as often as forward. */
+export const times: fc.Arbitrary<number> = fc.nat(12).map((offsetMs) => EPOCH_MS + offsetMs)
+export const priorities: fc.Arbitrary<number> = fc.nat(2)
+
+const ownPrefixes = fc
+  .tuple(fc.constantFrom(...IDS), fc.constantFrom('', '', ...KEYS), fc.oneof(priorities, times))
+  .map(([id, key, rank]) => `_c_${id}-${key}${entryPrefix(rank)}`)
+const kazooPrefixes = priorities.map((priority) => `entry-00${priority}-`)
+/** The attempts with a leading zero are those of a postponed job. A small time means no delay. */
+const retryPrefixes = fc
+  .tuple(fc.constantFrom('0', '1', '2', '3', '00', '01'), fc.oneof(fc.constantFrom(1, 2), times, times))
+  .map(([attempts, atMs]) => `retry-${attempts}-${atMs}-`)
+const names = fc
+  .tuple(fc.oneof(fc.constant(''), retryPrefixes), fc.oneof(ownPrefixes, ownPrefixes, kazooPrefixes), fc.nat(9))
+  .map(([retry, prefix, sequence]) => `${retry}${prefix}${String(sequence).padStart(10, '0')}`)
+
+export type Change =
+  | { readonly kind: 'add' | 'delete' | 'claim' | 'release'; readonly name: string }
+  | { readonly kind: 'list entries' | 'list claims'; readonly names: readonly string[] }
+  | { readonly kind: 'advance'; readonly nowMs: number; readonly countMax: number }
+
+export interface History {
+  /** All names that the changes may use. */
+  readonly pool: readonly string[]
+  readonly changes: readonly Change[]
+}
+
+export const histories: fc.Arbitrary<History> = fc
+  .uniqueArray(names, { minLength: 1, maxLength: 24, size: 'max' })
+  .chain((pool) => {
+    const name = fc.constantFrom(...pool, 'no entry')
+    const single = fc.record({ kind: fc.constantFrom('add', 'add', 'add', 'delete', 'claim', 'release'), name })
+    const listing = fc.record({ kind: fc.constantFrom('list entries', 'list claims'), names: fc.subarray(pool) })
+    const advance = fc.record({ kind: fc.constant('advance'), nowMs: times, countMax: fc.constantFrom(1, 2, 100) })
+    const change = fc.oneof(
+      { arbitrary: single, weight: 20 },
+      { arbitrary: advance, weight: 5 },
+      { arbitrary: listing, weight: 1 },
+    )
+    return fc.record({ pool: fc.constant(pool), changes: fc.array<Change>(change, { maxLength: 80, size: 'max' }) })
+  })
+
+export class QueueModel {
+  readonly index: JobIndex = new JobIndex()
+  names: Set<string> = new Set()
+  claims: Set<string> = new Set()
+
+  constructor(changes: readonly Change[] = []) {
+    for (const change of changes) this.apply(change)
+  }
+
+  /** In the queue's order. */
+  get entries(): EntryName[] {
+    return [...this.names].flatMap((name) => parseEntryName(name) ?? []).sort(compareEntries)
+  }
+
+  get free(): EntryName[] {
+    return this.entries.filter(({ name }) => !this.claims.has(name))
+  }
+
+  get running(): EntryName[] {
+    return this.entries.filter(({ name }) => this.claims.has(name))
+  }
+
+  /** Changes both the model and the index. */
+  apply(change: Change): void {
+    const { index } = this
+    switch (change.kind) {
+      case 'add':
+      case 'delete':
+        this.names[change.kind](change.name)
+        return index[change.kind](change.name)
+      case 'claim':
+      case 'release':
+        this.claims[change.kind === 'claim' ? 'add' : 'delete'](change.name)
+        return index.setClaim(change.name, change.kind === 'claim')
+      case 'list entries':
+        this.names = new Set(change.names)
+        return index.setEntries(change.names)
+      case 'list claims':
+        this.claims = new Set(change.names)
+        return index.setClaims(change.names)
+      case 'advance':
+        return index.advance(change.nowMs, change.countMax)
+    }
+  }
+}
+
+export function namesOf(entries: Iterable<{ readonly name: string }>): string[] {
+  return Array.from(entries, ({ name }) => name)
+}
+
+export function dueAtMs({ rank, retryAtMs }: EntryName, isRankTime: boolean): number {
+  return isRankTime && rank > retryAtMs ? rank : retryAtMs
+}
+
+/** A stable sort, so entries with equal keys keep the queue's order. */
+export function sortedBy(entries: readonly EntryName[], keyOf: (entry: EntryName) => number): EntryName[] {
+  return entries.toSorted((left, right) => keyOf(left) - keyOf(right))
+}
