@@ -8,7 +8,7 @@ function saturate(rate: number, batchMax: number, stepMs: number): number[] {
   const times: number[] = []
   let [data, mtimeMs] = [encodeRateLog([], 0), 0]
   const write = (nowMs: number, countMax: number): void => {
-    const recent = claimsInWindow(data, mtimeMs, WINDOW_MS)
+    const recent = claimsInWindow(data, mtimeMs, WINDOW_MS, mtimeMs)
     const count = Math.min(countMax, rate - recent.reduce((sum, record) => sum + record.count, 0))
     ;[data, mtimeMs] = [encodeRateLog(recent, count), nowMs]
     times.push(...Array.from({ length: count }, () => nowMs))
@@ -30,7 +30,7 @@ test.each([
 })
 
 test('after the clock is set back, earlier claims count for one more window', () => {
-  const recent = claimsInWindow(encodeRateLog([{ count: 5, timeMs: 86_400_000 }], 0), 1_000, WINDOW_MS)
-  const countAt = (mtimeMs: number): number => claimsInWindow(encodeRateLog(recent, 0), mtimeMs, WINDOW_MS).length
+  const recent = claimsInWindow(encodeRateLog([{ count: 5, timeMs: 86_400_000 }], 0), 1_000, WINDOW_MS, 1_000)
+  const countAt = (mtimeMs: number): number => claimsInWindow(encodeRateLog(recent, 0), mtimeMs, WINDOW_MS, mtimeMs).length
   expect([countAt(WINDOW_MS + 999), countAt(WINDOW_MS + 1_000)]).toEqual([1, 0])
 })
