@@ -1,0 +1,178 @@
+import type { JobQueries } from '@tskeeper/protocol/queues'
+import { ErrorCode, Op, Perm } from '@tskeeper/protocol/server'
+import { expect, test } from 'vitest'
+import { seededDraws } from '../../../../tests/support/test-seed.ts'
+import { DEFAULT_SCHEDULER_LIMITS } from '../../src/runtime/scheduler.ts'
+import { fakeMemoryMeter, MIB } from '../fake-memory.ts'
+import { existsRequest, readRequest, VirtualServer } from '../requests/virtual-server.ts'
+import {
+  answerOf,
+  CLAIMS,
+  claimOf,
+  countIndexes,
+  create,
+  createdBy,
+  ENTRIES,
+  fillQueue,
+  LONG_SESSIONS,
+  lookOf,
+  marker,
+  multiRequest,
+  nameOf,
+  namesUpTo,
+  put,
+  QueueClient,
+  queueRead,
+  remove,
+} from './queue-client.ts'
+
+const SIZE = { kind: 'size' } as const
+const MINUTE_MS = 60_000
+
+function listed(client: QueueClient, state: 'all' | 'running'): string[] {
+  const page = client.read({ kind: 'page', state, nowMs: 0, isRankTime: false, after: null, count: 10_000, zxid: null })
+  return (page as JobQueries['page']['answer']).names.toSorted()
+}
+
+function skipMinutes(server: VirtualServer, count: number): void {
+  for (let minute = 0; minute < count; minute++) server.advance(MINUTE_MS)
+}
+
+test("ordinary requests build no index, even at a queue's paths", async () => {
+  const indexCount = countIndexes()
+  const client = fillQueue(await VirtualServer.start({}), namesUpTo(3))
+  const version = { op: Op.check, request: { path: ENTRIES, version: -1 } } as const
+  expect(client.write(create(`${CLAIMS}/${nameOf(0)}`), put(nameOf(3, 'key')), version)).toHaveLength(2)
+  for (const op of [Op.exists, Op.getData, Op.getChildren]) expect(client.call(readRequest(1, op, ENTRIES, true)).err).toBe(0)
+  expect([indexCount(), client.read(SIZE), indexCount()]).toEqual([0, 4, 1])
+})
+
+test('a missing queue reads as empty, and gets no index until a worker waits for it', async () => {
+  const indexCount = countIndexes()
+  const client = fillQueue(await VirtualServer.start({}))
+  const path = '/new/entries'
+  expect([client.read(SIZE, path), client.read(lookOf(), path), client.write(marker(path))]).toMatchObject([
+    0,
+    { jobs: [] },
+    ErrorCode.NO_NODE,
+  ])
+  expect(indexCount()).toBe(0)
+  client.read(lookOf({ waits: true }), path)
+  client.write(create('/new'), create(path), create(`${path}/${nameOf(0)}`))
+  expect([client.eventCount, client.read(SIZE, path)]).toEqual([1, 1])
+})
+
+test.each([ENTRIES, CLAIMS])('a client that may not list %s learns nothing of it, and causes no index', async (hidden) => {
+  const indexCount = countIndexes()
+  const client = fillQueue(await VirtualServer.start({}), [nameOf(0, 'key')])
+  client.allow(hidden, Perm.all & ~Perm.read)
+  const clock = { nowMs: 0, isRankTime: false }
+  const refusals = (): unknown[] => [
+    client.read(lookOf({ waits: true })),
+    client.read({ kind: 'count', ...clock }),
+    client.read({ kind: 'page', ...clock, state: 'running', after: null, count: 1, zxid: null }),
+    client.claim(),
+    ...(hidden === CLAIMS ? [] : [client.read(SIZE), client.read({ kind: 'find', by: 'key', texts: ['key=key='] })]),
+    ...(hidden === CLAIMS ? [] : [client.write(put(nameOf(1, 'key')), marker())]),
+  ]
+  expect([new Set(refusals()), indexCount()]).toEqual([new Set([ErrorCode.NO_AUTH]), 0])
+  // An index that exists changes nothing.
+  client.allow(hidden, Perm.all)
+  expect([client.read(SIZE), client.children(CLAIMS)]).toEqual([1, []])
+  client.allow(hidden, Perm.all & ~Perm.read)
+  expect(new Set(refusals())).toEqual(new Set([ErrorCode.NO_AUTH]))
+})
+
+test('until the index is whole, reads, claims and keyed puts are told to come again, and other requests go on', async () => {
+  const server = await VirtualServer.startSliced()
+  const client = fillQueue(server, [...namesUpTo(3_000), nameOf(3_000, 'key')])
+  const keyedPut = [put(nameOf(3_001, 'key')), marker()]
+  const [reader, ...writers] = [client, new QueueClient(server), new QueueClient(server)]
+  reader.connection.send(queueRead(SIZE), queueRead(lookOf()), existsRequest(1, '/q'))
+  for (const [index, parts] of [claimOf(), keyedPut].entries()) writers[index]?.connection.send(multiRequest(parts))
+  server.settle()
+  const replies = reader.takeReplies()
+  expect([...replies.slice(0, 2).map(answerOf), replies[2]?.err]).toEqual(['building', 'building', ErrorCode.OK])
+  expect(writers.flatMap((writer) => writer.takeReplies().map(createdBy))).toEqual([
+    ErrorCode.BAD_ARGUMENTS,
+    ErrorCode.BAD_ARGUMENTS,
+  ])
+  expect([client.write(...keyedPut), client.read(SIZE), client.claim()]).toEqual([[], 3_001, [nameOf(0)]])
+})
+
+test.each(['jobs come and go', 'the directories are replaced'])(
+  'an index that is built in slices is right if %s meanwhile',
+  async (event) => {
+    const limits = { ...DEFAULT_SCHEDULER_LIMITS, sliceNodes: 8, stepsPerTurn: 8 }
+    const [server, draw] = [await VirtualServer.start({}, 0, undefined, undefined, limits), seededDraws()]
+    const names = namesUpTo(600)
+    const client = fillQueue(server, names)
+    for (const name of names.slice(0, 200)) client.write(create(`${CLAIMS}/${name}`))
+    const [reader, answers] = [new QueueClient(server), [] as unknown[]]
+    for (let turn = 0; typeof answers.at(-1) !== 'number'; turn++) {
+      reader.connection.send(queueRead(SIZE))
+      const path = `${draw() < 0.5 ? ENTRIES : CLAIMS}/${nameOf(Math.floor(draw() * 700))}`
+      client.connection.send(multiRequest([draw() < 0.5 ? create(path) : remove(path)]))
+      if (event === 'the directories are replaced' && turn === 12) {
+        const paths = namesUpTo(700).flatMap((name) => [`${ENTRIES}/${name}`, `${CLAIMS}/${name}`])
+        client.connection.send(...paths.map((each) => multiRequest([remove(each)])))
+        client.connection.send(multiRequest([remove(ENTRIES), remove(CLAIMS), create(CLAIMS), create(ENTRIES), put(nameOf(900))]))
+      }
+      server.turn()
+      answers.push(...reader.takeReplies().map(answerOf))
+    }
+    server.settle()
+    reader.takeReplies()
+    const [entries, claims] = [reader.children(ENTRIES), reader.children(CLAIMS)]
+    expect(answers.length).toBeGreaterThan(12)
+    expect([listed(reader, 'all'), listed(reader, 'running')]).toEqual([entries, entries.filter((name) => claims.includes(name))])
+  },
+)
+
+test('an unused index is dropped and built anew, but not while a worker waits', async () => {
+  const [server, indexCount] = [await VirtualServer.start(LONG_SESSIONS), countIndexes()]
+  const client = fillQueue(server)
+  for (let minute = 0; minute < 6; minute++) {
+    expect([indexCount(), client.read(SIZE)]).toEqual([Math.sign(minute), 0])
+    skipMinutes(server, 1)
+  }
+  skipMinutes(server, 4)
+  client.write(put(nameOf(0)))
+  expect([indexCount(), client.claim()]).toEqual([0, [nameOf(0)]])
+  const worker = new QueueClient(server)
+  worker.look({ waits: true })
+  skipMinutes(server, 10)
+  expect([indexCount(), worker.eventCount]).toEqual([1, 0])
+  worker.connection.cut()
+  skipMinutes(server, 4)
+  expect(indexCount()).toBe(0)
+})
+
+test.each(['while it is built', 'when the queue grows'])(
+  'an index that outgrows its memory %s is refused for a minute',
+  async (when) => {
+    const meter = { ...fakeMemoryMeter(() => 100 * MIB), heapLimitBytes: () => MIB }
+    const [server, indexCount] = [await VirtualServer.start(LONG_SESSIONS, 0, undefined, meter), countIndexes()]
+    const [client, worker, names] = [fillQueue(server), new QueueClient(server), namesUpTo(1_500)]
+    client.write(create('/q/_tskeeper_paused'))
+    if (when === 'when the queue grows') worker.look({ waits: true })
+    for (const name of names) client.write(put(name))
+    client.read(SIZE)
+    const keyedPut = [put(nameOf(9_000, 'key')), marker()]
+    expect([client.read(SIZE), client.claim(), client.write(...keyedPut)]).toEqual([
+      'refused',
+      ErrorCode.BAD_VERSION,
+      ErrorCode.BAD_VERSION,
+    ])
+    expect([indexCount(), worker.eventCount, server.metric('watch_count')]).toEqual([
+      0,
+      when === 'when the queue grows' ? 1 : 0,
+      0,
+    ])
+    expect(server.logger.linesWith('no memory for the index of the queue /q')).toHaveLength(1)
+    for (const name of names.slice(5)) client.write(remove(`${ENTRIES}/${name}`))
+    expect(client.read(SIZE)).toBe('refused')
+    skipMinutes(server, 1)
+    expect(client.read(SIZE)).toBe(5)
+  },
+)
