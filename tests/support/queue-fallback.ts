@@ -1,7 +1,8 @@
 import { internalChecks, type ZooKeeper } from '@tskeeper/client'
 
-/** Makes a client see servers without the extension for queues, such as Apache's. It needs a call for each view from `at`, too. */
+/** Makes a client, and its later views from `at`, see servers without the extension for queues, such as Apache's. */
 export function withQueueFallback<Client extends ZooKeeper>(zk: Client): Client {
+  const at = zk.at.bind(zk)
   internalChecks.hooksOf(zk).readQueue = async () => null
-  return zk
+  return Object.assign(zk, { at: (path: string) => withQueueFallback(at(path)) })
 }

@@ -4,6 +4,7 @@ import { retries, silentLogger, type ZooKeeper } from '@tskeeper/client'
 import * as recipes from '@tskeeper/recipes'
 import { describe, expect, test } from 'vitest'
 import { Opcode, World } from '../../../packages/recipes/test/support/world.ts'
+import { withQueueFallback } from '../../support/queue-fallback.ts'
 
 const LIMIT = 20_000
 const LARGE = 'x'.repeat(LIMIT)
@@ -140,8 +141,8 @@ test.each<(zk: ZooKeeper) => Promise<unknown>>([
   (zk) => new recipes.Group(zk, '/a').members(),
   (zk) => new recipes.Lock(zk, '/a').acquire(),
   (zk) => new recipes.LeaderSelector(zk, '/a').run(() => undefined),
-  (zk) => new recipes.FifoQueue(zk, '/a').take(),
-  (zk) => new recipes.FifoQueue(zk, '/a').process(() => undefined),
+  (zk) => new recipes.FifoQueue(withQueueFallback(zk), '/a').take(),
+  (zk) => new recipes.FifoQueue(withQueueFallback(zk), '/a').process(() => undefined),
 ])('a reply above maxReplyBytes rejects %s', async (read) => {
   await using world = await World.start({})
   const writer = await world.client()

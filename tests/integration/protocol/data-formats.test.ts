@@ -32,13 +32,14 @@ import { openHistory } from '../../../packages/history/src/history-source.ts'
 import { readJournals } from '../../../packages/history/src/journal-reader.ts'
 import { PastTree } from '../../../packages/history/src/past-tree.ts'
 import { isRepeatedRetry, parseEntryName } from '../../../packages/protocol/src/layouts/queue.ts'
-import { wantsOf } from '../../../packages/recipes/src/queue/client-wait-queue.ts'
+import { idleTake } from '../../../packages/recipes/test/support/queue-routes.ts'
 import { SignOuts } from '../../../packages/server/src/admin/console/sign-outs.ts'
 import { checkDataLocation } from '../../../packages/server/src/config/data-location.ts'
 import { loadConfig } from '../../../packages/server/src/config/load-config.ts'
 import { lastDiskUserOf } from '../../../packages/storage/src/directory/disk-owner.ts'
 import { FakeEnvironment } from '../../support/fake-environment.ts'
 import { ProcessEnsemble } from '../../support/process-ensemble.ts'
+import { withQueueFallback } from '../../support/queue-fallback.ts'
 import { type RawClient, SessionRefusedError } from '../../support/raw-client.ts'
 import { frame, RawConnection } from '../../support/raw-connection.ts'
 import { RecordingLogger } from '../../support/recording-logger.ts'
@@ -623,14 +624,15 @@ test.each(WITH_LIMITS)('a job that a handler of %s has given back keeps its dela
   expect([decodeText(data), attempt]).toEqual(['postponed', 1])
 })
 
-test.each(WITH_LIMITS)('a worker passes a stalled worker of %s that waits for two jobs', async (format) => {
+const ON_BOTH_ROUTES = WITH_LIMITS.flatMap((format) => ['leader', 'fallback'].map((route) => [format, route] as const))
+
+test.each(ON_BOTH_ROUTES)('a worker passes a stalled worker of %s that waits for two jobs: %s route', async (format, route) => {
   await using server = await startOn(format, {}, 'busy')
   await using zk = await connect(`${HOST}:${server.port}`)
   const [place = ''] = await zk.children('/idle/waiting')
-  expect(wantsOf({ name: place, kind: 'lock-', sequence: 0 })).toBe(2)
-  const queue = new FifoQueue(zk, '/idle')
-  const taken = queue.take()
-  await until(async () => (await zk.children('/idle/waiting')).length === 2)
+  expect(place).toMatch(/-wants-2-/)
+  const queue = new FifoQueue(route === 'leader' ? zk : withQueueFallback(zk), '/idle')
+  const { taking: taken } = await idleTake(zk, queue)
   await queue.put('job')
   expect(decodeText((await taken).data)).toBe('job')
   expect(await zk.exists(`/idle/waiting/${place}`)).not.toBeNull()

@@ -2,6 +2,7 @@
 
 import { type Acl, CREATOR_ALL_ACL, Perm, type ZooKeeper } from '@tskeeper/client'
 import { expect, test } from 'vitest'
+import { withQueueFallback } from '../../../../tests/support/queue-fallback.ts'
 import * as recipes from '../../src/index.ts'
 import { until, World } from '../support/test-world.ts'
 
@@ -24,12 +25,15 @@ const uses: Readonly<Record<string, Use>> = {
   DoubleBarrier: (zk, path, access) => new recipes.DoubleBarrier(zk, path, { participants: 1, ...access }).enter(),
   FifoQueue: async (zk, path, access) => {
     const queue = new recipes.FifoQueue(zk, path, access)
+    for (const job of ['held', 'failing']) await queue.put(job, { deduplicationKey: job })
+    await queue.take()
+    await (await queue.take()).fail({ reason: 'why' })
+    // The fallback makes its claims itself, and has a wait queue.
+    withQueueFallback(zk)
     const waiting = queue.take()
     await until(async () => (await zk.exists(`${path}/waiting`)) !== null)
-    await queue.put('work')
+    await queue.put('work', { deduplicationKey: 'work' })
     await waiting
-    await queue.put('failing', { deduplicationKey: 'key' })
-    await (await queue.take()).fail({ reason: 'why' })
   },
   Group: (zk, path, access) => new recipes.Group(zk, path, access).join('me'),
   LeaderLatch: (zk, path, access) => new recipes.LeaderLatch(zk, path, access).whenLeading(),

@@ -1,6 +1,7 @@
-import { CREATOR_ALL_ACL, decodeText, Perm, silentLogger, type ZooKeeper } from '@tskeeper/client'
-import { expect, test, vi } from 'vitest'
+import { CREATOR_ALL_ACL, decodeText, internalChecks, Perm, silentLogger, type ZooKeeper } from '@tskeeper/client'
+import { expect, vi } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue, type TakeSide } from '../../src/index.ts'
+import { byRoute, test } from '../support/queue-routes.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
 const PATH = '/jobs'
@@ -193,13 +194,22 @@ test('at a hard count quota the client counts the attempts, and a failing entry 
   expect(warn.mock.calls).toEqual([[expect.stringContaining('counts its own attempts'), expect.anything()]])
 })
 
-/** Calls `interrupt` when the servers have counted the next claim, and the client has not read it yet. */
+/** Calls `interrupt` when the next claim can no longer be stopped, and the client has not read its entry yet. */
 function duringClaim(zk: ZooKeeper, interrupt: () => void): void {
-  const get = zk.get.bind(zk)
-  vi.spyOn(zk, 'get').mockImplementationOnce((...given) => {
-    interrupt()
-    return get(...given)
-  })
+  const hooks = internalChecks.hooksOf(zk)
+  const [get, { claimJobs }] = [zk.get.bind(zk), hooks]
+  const watchLeader = () =>
+    vi.spyOn(hooks, 'claimJobs').mockImplementationOnce((...given) => {
+      const claiming = claimJobs(...given)
+      interrupt()
+      return claiming
+    })
+  const watchRead = () =>
+    vi.spyOn(zk, 'get').mockImplementationOnce((...given) => {
+      interrupt()
+      return get(...given)
+    })
+  byRoute<() => unknown>({ leader: watchLeader, fallback: watchRead })()
 }
 
 test.each([

@@ -1,9 +1,10 @@
-// Queues that are long enough for a client to follow them with a watch.
+// Queues that are long enough for the fallback to follow them with a watch. The leader's route must show the same queue without one.
 
 import { decodeText, OPEN_ACL, Perm, silentLogger, type ZooKeeper } from '@tskeeper/client'
-import { expect, test, vi } from 'vitest'
+import { expect, vi } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue } from '../../src/index.ts'
 import { warnIfQueueTooLong } from '../../src/queue/backlog-cache.ts'
+import { byRoute, fallbackTest, idleTake, test } from '../support/queue-routes.ts'
 import { until, World } from '../support/test-world.ts'
 
 const PATH = '/jobs'
@@ -80,14 +81,13 @@ test('a waiting consumer wakes for a new entry, a released one and one that beco
     due: () => theirs.put('due', { delayMs: 50 }),
   }
   for (const [text, change] of Object.entries(changes)) {
-    const taking = queue.take()
-    await until(async () => (await other.children(`${PATH}/waiting`).catch(() => [])).length === 1)
+    const { taking } = await idleTake(zk, queue)
     await change()
     expect(decodeText((await taking).data)).toBe(text)
   }
 })
 
-test('a consumer that began to wait before the client followed the queue wakes for a new entry', async () => {
+fallbackTest('a consumer that began to wait before the client followed the queue wakes for a new entry', async () => {
   await using world = await World.start()
   const [zk, other] = [await world.client(), await world.client()]
   await other.create(ENTRIES, '', { withParents: true })
@@ -118,7 +118,7 @@ test('a key stays taken while another client retries its entry, and is free as s
   expect([decodeText((await theirs.take()).data), lists()]).toEqual(['second', 0])
 })
 
-test('events that overtake a reply in a wrapped client cause no new list', async () => {
+fallbackTest('events that overtake a reply in a wrapped client cause no new list', async () => {
   await using world = await World.start({})
   const [zk, other] = [await world.client(), await world.client()]
   await lengthen(other)
@@ -168,7 +168,7 @@ test.each(['connection', 'session', 'watch', 'directory'] as const)(
     const losing = {
       connection: () => world.cutAndReconnect(zk),
       session: () => world.expire(zk),
-      watch: () => zk.removeWatches(ENTRIES),
+      watch: () => byRoute({ leader: () => expectNoWatch(zk), fallback: () => zk.removeWatches(ENTRIES) })(),
       directory: () => other.delete(ENTRIES, { recursive: true }).then(() => lengthen(other)),
     }[loss]()
     if (loss === 'directory') await losing

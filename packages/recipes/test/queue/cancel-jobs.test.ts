@@ -1,6 +1,7 @@
 import { CREATOR_ALL_ACL, Perm } from '@tskeeper/client'
-import { expect, test } from 'vitest'
+import { expect } from 'vitest'
 import { DelayQueue, FifoQueue, jobIdOf, PriorityQueue, textCodec } from '../../src/index.ts'
+import { test } from '../support/queue-routes.ts'
 import { World } from '../support/test-world.ts'
 
 const PATH = '/app/jobs'

@@ -1,7 +1,7 @@
 import { EventEmitter, once } from 'node:events'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { decodeText, type Logger, Perm, silentLogger } from '@tskeeper/client'
-import { expect, expectTypeOf, test, vi } from 'vitest'
+import { expect, expectTypeOf, vi } from 'vitest'
 import { z } from 'zod'
 import {
   FifoQueue,
@@ -14,6 +14,7 @@ import {
   textCodec,
 } from '../../src/index.ts'
 import { untilAborted } from '../../src/session/cancellation.ts'
+import { fallbackTest, recordLooks, test } from '../support/queue-routes.ts'
 import { latch, Opcode, until, World } from '../support/test-world.ts'
 
 const PATH = '/jobs'
@@ -305,11 +306,13 @@ test.each([
   const worker = new FifoQueue(zk, PATH, { ...TEXT, attemptsMax: setting.attemptsMax })
   const processing = worker.process(handler, { concurrency: 2, signal: stop.signal })
   await until(() => seen.length === 1)
-  const exists = vi.spyOn(zk, 'exists')
+  const [exists, looks] = [vi.spyOn(zk, 'exists'), recordLooks(zk)]
+  const sightCount = (): number =>
+    exists.mock.calls.filter(([path]) => path === held.path).length + looks().filter(({ deferred }) => deferred.length > 0).length
   await held.release()
-  await until(() => seen.length === 2 || exists.mock.calls.filter(([path]) => path === held.path).length > 1)
-  const lists = vi.spyOn(zk, 'children')
-  await until(() => seen.length === 2 || lists.mock.calls.length > 4)
+  await until(() => seen.length === 2 || sightCount() > 1)
+  const [lists, laterLooks] = [vi.spyOn(zk, 'children'), recordLooks(zk)]
+  await until(() => seen.length === 2 || lists.mock.calls.length > 4 || laterLooks().length > 2)
   expect(seen).toEqual(setting.waits ? ['slow'] : ['slow', 'suspect'])
   finish.open()
   await until(() => seen.length === 2)
@@ -650,7 +653,7 @@ test.each([
   expect(lost).toEqual([])
 })
 
-test('a busy consumer reads a long queue ahead of its acknowledgements, whose fsync would delay the read', async () => {
+fallbackTest('a busy consumer reads a long queue ahead of its acknowledgements, whose fsync would delay the read', async () => {
   await using world = await World.start()
   const zk = await world.client()
   const queue = new FifoQueue(zk, PATH, TEXT)

@@ -1,6 +1,7 @@
-import { CREATOR_ALL_ACL, decodeText, Perm, type ZooKeeper } from '@tskeeper/client'
-import { expect, test, vi } from 'vitest'
+import { CREATOR_ALL_ACL, decodeText, internalChecks, Perm, type ZooKeeper } from '@tskeeper/client'
+import { expect, vi } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue } from '../../src/index.ts'
+import { fallbackTest, leaderTest, test } from '../support/queue-routes.ts'
 import { Opcode, World } from '../support/test-world.ts'
 
 const PATH = '/jobs'
@@ -44,7 +45,7 @@ test.each(['reply', 'request'])('a lost %s adds one entry, also if a rival puts 
   expect([mine, await queue.size()]).toEqual([theirs, 2])
 })
 
-test.each(['sync', 'exists', 'getChildren'] as const)(
+fallbackTest.each(['sync', 'exists', 'getChildren'] as const)(
   'a key that a rival puts after the listing is noticed, also if the connection is cut at %s',
   async (request) => {
     await using world = await World.start()
@@ -64,6 +65,29 @@ test.each(['sync', 'exists', 'getChildren'] as const)(
     expect([mine, await rival.size()]).toEqual([theirs, 2])
   },
 )
+
+leaderTest('a duplicate whose job ends before its path is looked up is put again', async () => {
+  await using world = await World.start()
+  const [zk, rival] = [await world.client(), new FifoQueue(await world.client(), PATH)]
+  const [queue, hooks] = [new FifoQueue(zk, PATH), internalChecks.hooksOf(zk)]
+  const { readQueue } = hooks
+  await queue.put('old', KEY)
+  const reads = vi.spyOn(hooks, 'readQueue').mockImplementationOnce(async (...given) => {
+    await (await rival.take()).acknowledge()
+    return await readQueue(...given)
+  })
+  const path = await queue.put('new', KEY)
+  const entry = await rival.take()
+  expect([reads.mock.calls[0]?.[1].kind, entry.path, decodeText(entry.data)]).toEqual(['find', path, 'new'])
+})
+
+leaderTest('a duplicate gets its path although the connection is cut at the lookup', async () => {
+  await using world = await World.start()
+  const queue = new FifoQueue(await world.proxied(), PATH)
+  const path = await queue.put('old', KEY)
+  const [again] = await Promise.all([queue.put('new', KEY), world.proxy.loseRequest(Opcode.exists)])
+  expect([again, await queue.size()]).toEqual([path, 1])
+})
 
 test("a put that a handler leaves behind is not dropped for its own job's key", async () => {
   await using world = await World.start()

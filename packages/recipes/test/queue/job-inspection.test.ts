@@ -1,6 +1,7 @@
 import { decodeText, Perm } from '@tskeeper/client'
-import { expect, test } from 'vitest'
+import { expect } from 'vitest'
 import { DelayQueue, FifoQueue } from '../../src/index.ts'
+import { test } from '../support/queue-routes.ts'
 import { World } from '../support/test-world.ts'
 
 const PATH = '/jobs'

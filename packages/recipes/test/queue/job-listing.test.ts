@@ -1,6 +1,7 @@
 import { CREATOR_ALL_ACL } from '@tskeeper/client'
-import { expect, test, vi } from 'vitest'
+import { expect, vi } from 'vitest'
 import { DelayQueue, FifoQueue, jobIdOf, type ListedJob, PriorityQueue, textCodec } from '../../src/index.ts'
+import { test } from '../support/queue-routes.ts'
 import { World } from '../support/test-world.ts'
 
 const PATH = '/jobs'

@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto'
 import { type Acl, CREATOR_ALL_ACL, Perm, silentLogger } from '@tskeeper/client'
-import { expect, test, vi } from 'vitest'
+import { expect, vi } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue, textCodec } from '../../src/index.ts'
+import { fallbackTest, idleTake, leaderTest, test } from '../support/queue-routes.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
 const PATH = '/app/jobs'
@@ -15,8 +16,8 @@ function fill(queue: FifoQueue, count: number): Promise<unknown> {
 
 test.each([FifoQueue, PriorityQueue, DelayQueue])('the maximum holds for all clients, and can change: %o', async (Queue) => {
   await using world = await World.start()
-  const zk = await world.client()
-  const [one, other] = [new Queue(zk, PATH), new Queue(await world.client(), PATH)]
+  const [zk, far] = [await world.client(), await world.client()]
+  const [one, other] = [new Queue(zk, PATH), new Queue(far, PATH)]
   await fill(new FifoQueue(zk, PATH), 6)
   const first = await other.take()
   await one.setLimits({ runningMax: 2 })
@@ -28,8 +29,7 @@ test.each([FifoQueue, PriorityQueue, DelayQueue])('the maximum holds for all cli
     () => one.setLimits({ runningMax: 3 }),
     () => one.setLimits({ runningMax: null }),
   ]) {
-    const taking = other.take()
-    await until(async () => (await zk.exists(`${PATH}/waiting`))?.numChildren === 1)
+    const { taking } = await idleTake(far, other)
     await makeRoom()
     expect((await taking).attempt).toBe(1)
   }
@@ -282,7 +282,7 @@ test.each([
   expect([await outcomeOf(2), await outcomeOf(null)]).toEqual([changes, removes].map((may) => (may ? undefined : 'NO_AUTH')))
 })
 
-test('a worker that may not read the limits takes no job, and names the node', async () => {
+fallbackTest('a worker that may not read the limits takes no job, and names the node', async () => {
   await using world = await World.start()
   const [zk, worker] = [await world.client(OWNER), new FifoQueue(await world.client(), PATH)]
   await fill(worker, 2)
@@ -291,6 +291,21 @@ test('a worker that may not read the limits takes no job, and names the node', a
   for (const call of [() => worker.poll(), () => worker.take(), () => worker.process(() => undefined)])
     await expect(call()).rejects.toMatchObject({ code: 'NO_AUTH', message: expect.stringContaining(`may not read ${LIMITS}`) })
   expect(await worker.jobCounts()).toMatchObject({ waiting: 2, running: 0 })
+})
+
+leaderTest('a worker that may not read the limits obeys them', async () => {
+  await using world = await World.start()
+  const [zk, stranger] = [await world.client(OWNER), await world.client()]
+  const worker = new FifoQueue(stranger, PATH)
+  await fill(worker, 3)
+  await new FifoQueue(zk, PATH).setLimits({ runningMax: 1, rate: { count: 2, windowMs: HOUR_MS } })
+  await zk.setAcl(LIMITS, CREATOR_ALL_ACL)
+  const first = await worker.take()
+  expect(await worker.poll()).toBeNull()
+  const { taking } = await idleTake(stranger, worker)
+  await first.acknowledge()
+  await (await taking).acknowledge()
+  expect([await worker.poll(), await worker.jobCounts()]).toMatchObject([null, { waiting: 1, running: 0 }])
 })
 
 test('a worker warns of invalid limits, and goes on', async () => {

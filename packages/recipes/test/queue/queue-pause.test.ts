@@ -1,16 +1,19 @@
 import { CREATOR_ALL_ACL, Perm, READ_ACL, silentLogger, type ZooKeeper } from '@tskeeper/client'
-import { expect, test, vi } from 'vitest'
+import { expect, vi } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue, textCodec } from '../../src/index.ts'
+import { byRoute, fallbackTest, recordLooks, test } from '../support/queue-routes.ts'
 import { latch, Opcode, until, World } from '../support/test-world.ts'
 
 const PATH = '/app/jobs'
 const PAUSE = `${PATH}/_tskeeper_paused`
 const OWNER = { auth: [{ scheme: 'digest', auth: 'app:secret' }] }
 
-/** Returns a function that counts the client's finished reads of the pause. */
+/** Returns a function that counts the client's finished reads of the pause. A member reads it for each look. */
 function countReads(zk: ZooKeeper): () => number {
-  const { mock } = vi.spyOn(zk, 'exists')
-  return () => mock.calls.filter(([path], index) => path === PAUSE && mock.settledResults[index]?.type === 'fulfilled').length
+  const [{ mock }, looks] = [vi.spyOn(zk, 'exists'), recordLooks(zk)]
+  return () =>
+    looks().length +
+    mock.calls.filter(([path], index) => path === PAUSE && mock.settledResults[index]?.type === 'fulfilled').length
 }
 
 test.each([FifoQueue, PriorityQueue, DelayQueue])('a pause stops take and poll, and nothing else: %o', async (Queue) => {
@@ -111,7 +114,7 @@ test('a busy worker finishes its job and claims no other', async () => {
   expect(handler).toHaveBeenCalledTimes(1)
 })
 
-test('queue objects share one read of the pause, and its watch ends by itself', async () => {
+fallbackTest('queue objects share one read of the pause, and its watch ends by itself', async () => {
   await using world = await World.start()
   const { runtime } = await world.client()
   const expiries: (() => void)[] = []
@@ -174,14 +177,15 @@ test('a client that cannot copy the ACL makes a read-only pause, and no open que
   expect(await zk.children('/app')).toEqual([])
 })
 
-test('a worker that may not read the pause warns, and waits until it is over', async () => {
+test('a worker that may not read the pause waits until it is over, and warns if it cannot tell', async () => {
   await using world = await World.start({})
   const warn = vi.fn()
   const queue = new FifoQueue(await world.client({ logger: { ...silentLogger, warn } }), PATH)
   const operator = new FifoQueue(await world.client(OWNER), PATH, { acl: CREATOR_ALL_ACL })
   const path = await queue.put('job')
   await operator.pause()
-  expect([await queue.poll(), warn.mock.calls]).toEqual([null, [[expect.stringContaining(`may not read ${PAUSE}`)]]])
+  const warnings = byRoute({ leader: [], fallback: [[expect.stringContaining(`may not read ${PAUSE}`)]] })
+  expect([await queue.poll(), warn.mock.calls]).toEqual([null, warnings])
   await expect(queue.isPaused()).rejects.toMatchObject({ code: 'NO_AUTH' })
   const [entry] = await Promise.all([queue.take(), operator.resume()])
   expect(entry.path).toBe(path)

@@ -1,9 +1,9 @@
-import { CREATOR_ALL_ACL, decodeText, OPEN_ACL, Perm, type ZooKeeper } from '@tskeeper/client'
+import { CREATOR_ALL_ACL, decodeText, internalChecks, OPEN_ACL, Perm, type ZooKeeper } from '@tskeeper/client'
 import * as fc from 'fast-check'
-import { expect, test, vi } from 'vitest'
+import { expect, vi } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue, type TakenEntry, type TakeSide } from '../../src/index.ts'
 import { compareEntries, entryNamePrefix, parseEntryName } from '../../src/queue/entry-name.ts'
-import { EntryQueue } from '../../src/queue/entry-queue.ts'
+import { byRoute, idleTake, test } from '../support/queue-routes.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
 const PATH = '/queues/one'
@@ -46,10 +46,10 @@ test('waiting consumers get new entries in the order in which they called take',
   const [queue, far] = [new FifoQueue(zk, PATH), new FifoQueue(other, PATH)]
   const order: string[] = []
   const waiting: Promise<TakenEntry>[] = []
-  for (const [index, side] of [queue, far, queue].entries()) {
-    waiting.push(side.take())
-    void waiting[index]?.then((entry) => order.push(`${index}${decodeText(entry.data)}`))
-    await until(async () => (await names(zk, 'waiting')).length === index + 1)
+  for (const [index, client] of [zk, other, zk].entries()) {
+    const { taking } = await idleTake(client, client === zk ? queue : far)
+    waiting.push(taking)
+    void taking.then((entry) => order.push(`${index}${decodeText(entry.data)}`))
   }
   for (const [index, text] of ['x', 'y', 'z'].entries()) {
     await queue.put(text)
@@ -324,7 +324,25 @@ test('every entry is acknowledged in the end, although takers lose their session
   expect([await queue.size(), tokens.size]).toEqual([0, texts.length])
 })
 
-test('cancelling while the queue is being listed rejects once, without an unhandled rejection', async () => {
+/** Aborts when the client's first read of the queue is in flight. Returns a function that counts its requests. */
+function abortDuringFirstRead(zk: ZooKeeper, stop: AbortController): () => number {
+  const hooks = internalChecks.hooksOf(zk)
+  const [children, { readQueue }] = [zk.children.bind(zk), hooks]
+  let count = 0
+  // The fallback lists the entries and the claims.
+  const note = (): void => void (++count === byRoute({ leader: 1, fallback: 2 }) && queueMicrotask(() => stop.abort()))
+  vi.spyOn(zk, 'children').mockImplementation((path) => {
+    note()
+    return children(path)
+  })
+  vi.spyOn(hooks, 'readQueue').mockImplementation((...given) => {
+    if (byRoute({ leader: true, fallback: false })) note()
+    return readQueue(...given)
+  })
+  return () => count
+}
+
+test('cancelling while the queue is being read rejects once, without an unhandled rejection', async () => {
   await using world = await World.start()
   const zk = await world.client()
   const queue = new FifoQueue(zk, PATH)
@@ -333,16 +351,11 @@ test('cancelling while the queue is being listed rejects once, without an unhand
   const note = (error: unknown): void => void unhandled.push(error)
   process.on('unhandledRejection', note)
   try {
-    const children = zk.children.bind(zk)
-    const reading = vi.spyOn(zk, 'children').mockImplementation((path) => {
-      // At this point both reads are in flight and neither has been answered.
-      if (reading.mock.calls.length === 2) queueMicrotask(() => stop.abort())
-      return children(path)
-    })
+    const readCount = abortDuringFirstRead(zk, stop)
     await expect(queue.take({ signal: stop.signal })).rejects.toMatchObject({ code: 'ABORTED' })
     // Rejections are reported before the event loop goes on.
     await new Promise((resolve) => setImmediate(resolve))
-    expect(reading).toHaveBeenCalledTimes(2)
+    expect(readCount()).toBe(byRoute({ leader: 1, fallback: 2 }))
     expect(unhandled).toEqual([])
   } finally {
     process.off('unhandledRejection', note)
@@ -497,19 +510,16 @@ test('concurrent cancels share their lists, and none overtakes an earlier put wi
   await Promise.all(puts)
   lists.mockClear()
   expect(await Promise.all(keys.map(() => queue.size()))).toEqual(keys.map(() => 0))
-  expect(lists).toHaveBeenCalledTimes(2)
+  expect(lists).toHaveBeenCalledTimes(byRoute({ leader: 0, fallback: 2 }))
 })
 
 test('a take that is cancelled during a shared read leaves the head of the queue to the next one', async () => {
   await using world = await World.start()
-  const queue = new FifoQueue(await world.client(), PATH)
+  const zk = await world.client()
+  const queue = new FifoQueue(zk, PATH)
   for (const job of ['first', 'second']) await queue.put(job)
   const stop = new AbortController()
-  using reading = vi.spyOn(EntryQueue.prototype, 'readListing')
-  reading.mockImplementationOnce(function (this: EntryQueue, signal) {
-    stop.abort()
-    return this.readListing(signal)
-  })
+  abortDuringFirstRead(zk, stop)
   const [cancelled, taken] = [queue.take({ signal: stop.signal }), queue.take()]
   await expect(cancelled).rejects.toMatchObject({ code: 'ABORTED' })
   expect(textOf(await taken)).toBe('first')

@@ -1,6 +1,7 @@
 import { decodeText, Perm, silentLogger, type ZooKeeper } from '@tskeeper/client'
-import { expect, test, vi } from 'vitest'
+import { expect, vi } from 'vitest'
 import { FifoQueue } from '../../src/index.ts'
+import { test } from '../support/queue-routes.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
 const PATH = '/app/jobs'

@@ -4,12 +4,17 @@
 
 import { type ClientOptions, type ClientState, connect, isZooKeeperError, ZooKeeper } from '@tskeeper/client'
 import { startServer } from '@tskeeper/testing'
+import { withQueueFallback } from '../../../../tests/support/queue-fallback.ts'
+import { fourLetterWord } from '../../../../tests/support/server-process.ts'
 import { UnreliableProxy } from '../../../../tests/support/unreliable-proxy.ts'
 
 const CONNECT_MS = 20_000
 const HOST = '127.0.0.1'
 
 type Settings = Readonly<Record<string, number | boolean | string>>
+
+/** Set by `queue-routes.ts` while one of its tests runs. */
+export const queueRoute: { current: 'leader' | 'fallback' | null } = { current: null }
 
 /** The server that a test talks to. */
 interface TestServer {
@@ -29,9 +34,9 @@ export class World implements AsyncDisposable {
     this.proxy = proxy
   }
 
-  /** A test that passes settings always gets a server of its own. */
+  /** A test that passes settings, or needs the leader's route for queues, always gets a server of its own. */
   static async start(settings?: Settings): Promise<World> {
-    const external = settings === undefined ? process.env['TSKEEPER_TEST_SERVER'] : undefined
+    const external = settings === undefined && queueRoute.current !== 'leader' ? process.env['TSKEEPER_TEST_SERVER'] : undefined
     const server = external === undefined ? await startOwnServer(settings) : await useServer(external)
     return new World(server, await new UnreliableProxy(server.port).listen())
   }
@@ -85,13 +90,19 @@ export class World implements AsyncDisposable {
     }
   }
 
+  /** The watches of all clients. It needs a server of the test's own. */
+  async watchCount(): Promise<number> {
+    return Number(/^zk_watch_count\t(\d+)$/m.exec(await fourLetterWord(this.#server.port, 'mntr'))?.[1])
+  }
+
   get #direct(): string {
     return `${HOST}:${this.#server.port}${this.#server.chroot}`
   }
 
   #keep(zk: ZooKeeper): ZooKeeper {
     this.#clients.push(zk)
-    return zk
+    // Only another server has a chroot, and it refuses the extension itself.
+    return queueRoute.current === 'fallback' && this.#server.chroot === '' ? withQueueFallback(zk) : zk
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
