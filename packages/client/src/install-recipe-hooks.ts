@@ -30,6 +30,7 @@ export function installRecipeHooks(client: object, session: Session, chroot: Chr
   const hooks: RecipeHooks = {
     name: session.settings.name,
     recipeTimeoutMs: session.settings.recipeTimeoutMs,
+    maxReplyBytes: session.settings.maxReplyBytes,
     addsPins: session.settings.addsPins,
     defer: (call) => session.deferred.add(call),
     guard: (guard): RequestOptions => ({ [WRITE_GUARD_OPTION]: { serverPath: chroot.toServer(guard.path), ...guard } }),

@@ -83,6 +83,7 @@ export interface RecipeHooks extends LockRequests, QueueRequests {
   readonly name: string
   /** `ClientOptions.recipeTimeoutMs`, or null. */
   readonly recipeTimeoutMs: number | null
+  readonly maxReplyBytes: number
   /** False with `WITHOUT_PINS_OPTION`. */
   readonly addsPins: boolean
   /** Runs `call` before the session's next request or `close`, or when it is no longer suspended. Returns a cancel function. */
@@ -115,6 +116,7 @@ export function hooksOf(client: object): RecipeHooks {
 const NEEDED: Readonly<Record<Exclude<keyof RecipeHooks, 'addsPins'>, true>> = {
   name: true,
   recipeTimeoutMs: true,
+  maxReplyBytes: true,
   defer: true,
   guard: true,
   onDeletion: true,

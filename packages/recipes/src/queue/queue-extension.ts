@@ -13,6 +13,8 @@ const REFUSED_MS = 60_000
 /** The delays between requests that find a server not ready. */
 const NOT_READY_MS = 5
 const NOT_READY_MS_MAX = 250
+/** The share of a reply that is reserved for one job. A claim's reply has its path twice, and a key can take 1,000 bytes. */
+const REPLY_BYTES_PER_JOB = 4096
 
 interface Support {
   /** Null until the present connection's member has answered. */
@@ -48,6 +50,11 @@ export class QueueExtension {
     const { member, refusedUntilMs } = this.#support
     const untilMs = refusedUntilMs.size === 0 ? undefined : refusedUntilMs.get(this.#zk.chroot + this.#path)
     return untilMs !== undefined && this.#zk.runtime.clock.monotonicMs() < untilMs ? false : member
+  }
+
+  /** The most jobs that one request may ask for, so that their names fit into its reply. */
+  get batchMax(): number {
+    return Math.min(queues.BATCH_MAX, Math.ceil(checks.hooksOf(this.#zk).maxReplyBytes / REPLY_BYTES_PER_JOB))
   }
 
   /** The leader lacks the extension, or a server lacks the memory for it. */

@@ -398,7 +398,11 @@ export class EntryWriter {
 
   /** The paths of the entries that have these ids or keys. */
   async #find(by: 'id' | 'key', texts: readonly string[]): Promise<Map<string | null, string>> {
-    const found = texts.length === 0 ? [] : await this.#extension.ask({ kind: 'find', by, texts }, null)
+    const found: string[][] = []
+    while (found.length < texts.length) {
+      const some = texts.slice(found.length, found.length + this.#extension.batchMax)
+      found.push(...(await this.#extension.ask({ kind: 'find', by, texts: some }, null)))
+    }
     return new Map(found.flatMap(([name], at) => (name === undefined ? [] : [[texts[at] ?? '', childPath(this.#entries, name)]])))
   }
 

@@ -1,7 +1,7 @@
 // The steps of a call whose servers have the extension for queues: the member says which jobs are free, and the leader claims them.
 
 import { isZooKeeperError, TransactionError } from '@tskeeper/client'
-import { checks, layouts, queues } from '../../client-internals.ts'
+import { type checks, layouts } from '../../client-internals.ts'
 import { ensureDirectory } from '../../nodes/directory.ts'
 import { recheckIntervalMs } from '../../session/background-loop.ts'
 import type { EntryClaimer } from './entry-claimer.ts'
@@ -33,14 +33,14 @@ export class LeaderRoute {
     if (state === 'waiting') return this.#wait(place, signal)
     const { extension } = this.#queue
     const choose: Chooser = async (wanted) => {
-      const terms = { ...wanted, count: Math.min(wanted.count, queues.BATCH_MAX) }
+      const terms = { ...wanted, count: Math.min(wanted.count, extension.batchMax) }
       return { ...NO_CHOICE, ...(await extension.read<Outlook>({ kind: 'look', terms, mark: null, waits: false }, signal)) }
     }
     return this.#named.claim(choose, slots, null, signal)
   }
 
   async #ask(slots: ConsumerSlots, place: LinePlace | null, signal: AbortSignal): Promise<Step> {
-    const terms = this.#queue.terms.of(countOf(slots), slots.isolation)
+    const terms = this.#queue.terms.of(this.#countOf(slots), slots.isolation)
     place?.listen()
     const outlook = await this.#queue.extension.read<Outlook>({ kind: 'look', terms, mark: null, waits: place !== null }, signal)
     return { finding: this.#note(outlook, slots, place) }
@@ -60,7 +60,7 @@ export class LeaderRoute {
     // A worker that could not create it may still find it made by another. If not, the claim by name reports the cause.
     if (known?.hasClaimsDirectory === false)
       await ensureDirectory(zk, `${path}/${layouts.CLAIMS_DIRECTORY}`, acl, signal).catch(() => signal.throwIfAborted())
-    const count = countOf(slots)
+    const count = this.#countOf(slots)
     const risks = isolation === null ? [] : (known?.jobs ?? []).slice(0, count).map(({ risk }) => risk)
     const accepted = risks.filter((risk) => risk !== 0 && isolation?.reserve(risk))
     const terms = this.#queue.terms.of(count, isolation, accepted)
@@ -97,8 +97,8 @@ export class LeaderRoute {
     if (place !== null) place.seesMore = jobs.length > 0
     return jobs.length > 0 ? 'free' : deferred.length > 0 ? 'deferred' : 'none'
   }
-}
 
-function countOf({ free }: ConsumerSlots): number {
-  return Math.min(free, queues.BATCH_MAX)
+  #countOf({ free }: ConsumerSlots): number {
+    return Math.min(free, this.#queue.extension.batchMax)
+  }
 }

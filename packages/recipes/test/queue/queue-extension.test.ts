@@ -1,0 +1,216 @@
+// What a worker does when the leader's route meets a lost reply, a server without the extension, or a limit of memory or size.
+
+import { connect, decodeText, internalChecks, silentLogger, type ZooKeeper } from '@tskeeper/client'
+import { startEnsemble } from '@tskeeper/testing'
+import { expect, vi } from 'vitest'
+import { QueueRewriter } from '../../../server/src/queues/queue-rewriter.ts'
+import { MemoryGuard } from '../../../server/src/writes/memory-guard.ts'
+import { FifoQueue, jobIdOf, textCodec } from '../../src/index.ts'
+import { fallbackTest, idleTake, leaderTest, test } from '../support/queue-routes.ts'
+import { latch, Opcode, until, World } from '../support/test-world.ts'
+
+const PATH = '/jobs'
+const TEXT = { codec: textCodec }
+const KEY = { deduplicationKey: 'key' }
+const SMALL_REPLIES = { maxReplyBytes: 20_000, logger: silentLogger }
+
+const numbersUpTo = (length: number): string[] => Array.from({ length }, (_, index) => String(index))
+
+/** Processes `count` jobs, and returns them in the order of their starts. */
+async function run(zk: ZooKeeper, count: number, concurrency = 32): Promise<string[]> {
+  const [stop, seen] = [new AbortController(), [] as string[]]
+  await new FifoQueue(zk, PATH, TEXT).process((job) => seen.push(job) === count && stop.abort(), {
+    concurrency,
+    signal: stop.signal,
+  })
+  return seen
+}
+
+async function fill(zk: ZooKeeper, jobs: readonly string[]): Promise<(string | null)[]> {
+  const queue = new FifoQueue(zk, PATH)
+  return await Promise.all(jobs.map((job) => queue.put(job)))
+}
+
+test('clients with a chroot and views from at() share a queue with others, and see their own paths', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  await zk.create('/a/b', '', { withParents: true })
+  const whole = new FifoQueue(zk, `/a/b${PATH}`, TEXT)
+  for (const inner of [await world.client({}, '/a/b'), zk.at('/a/b'), (await world.client({}, '/a')).at('/b')]) {
+    const queue = new FifoQueue(inner, PATH, TEXT)
+    await queue.setLimits({ runningMax: 1 })
+    const { taking } = await idleTake(inner, queue)
+    const path = await whole.put('job', KEY)
+    const entry = await taking
+    expect([`/a/b${entry.path}`, await queue.put('again', KEY), await whole.poll()]).toEqual([path, entry.path, null])
+    expect(await queue.job(entry.id)).toMatchObject({ path: entry.path, state: 'running' })
+    await entry.acknowledge()
+  }
+  expect([await whole.size(), await zk.exists(PATH)]).toEqual([0, null])
+})
+
+leaderTest.each(
+  [false, true].flatMap((retryWrites) => (['loseReplyTo', 'loseRequest'] as const).map((loss) => ({ retryWrites, loss }))),
+)('a batch of claims is made once, and leaves an older claim alone: %o', async ({ retryWrites, loss }) => {
+  await using world = await World.start()
+  const [zk, other] = [await world.proxied({ retryWrites }), await world.client()]
+  await fill(other, numbersUpTo(20))
+  const queue = new FifoQueue(zk, PATH, TEXT)
+  const older = await queue.take()
+  const [stop, finish, seen] = [new AbortController(), latch(), [] as string[]]
+  const losing = world.proxy[loss](Opcode.multi)
+  const handler = (job: string, { attempt }: { attempt: number }) => seen.push(`${job}:${attempt}`) && finish.opened
+  const processing = queue.process(handler, { concurrency: 12, signal: stop.signal })
+  await Promise.all([losing, until(() => seen.length === 12)])
+  expect([seen, await queue.jobCounts()]).toMatchObject([
+    numbersUpTo(13)
+      .slice(1)
+      .map((job) => `${job}:1`),
+    { running: 13 },
+  ])
+  stop.abort()
+  finish.open()
+  await Promise.all([processing, older.acknowledge()])
+  expect(await queue.jobCounts()).toMatchObject({ waiting: 7, running: 0 })
+})
+
+leaderTest('a worker gets its job although the reply to the look after its claim is lost', async () => {
+  await using world = await World.start()
+  const zk = await world.proxied()
+  const [queue, hooks] = [new FifoQueue(zk, PATH), internalChecks.hooksOf(zk)]
+  await fill(zk, ['first', 'second'])
+  const [{ claimJobs }, lost] = [hooks, latch()]
+  const claims = vi.spyOn(hooks, 'claimJobs').mockImplementationOnce((...given) => {
+    void world.proxy.loseReplyTo(Opcode.exists).then(lost.open)
+    return claimJobs(...given)
+  })
+  const [entry] = await Promise.all([queue.take(), lost.opened])
+  expect([decodeText(entry.data), entry.attempt, claims.mock.calls.length]).toEqual(['first', 1, 1])
+})
+
+leaderTest('a waiting worker joins the line again on a new connection', async () => {
+  await using world = await World.start()
+  const [zk, producer] = [await world.proxied(), new FifoQueue(await world.client(), PATH)]
+  const { taking } = await idleTake(zk, new FifoQueue(zk, PATH))
+  await world.cutAndReconnect(zk)
+  await until(async () => (await world.watchCount()) === 1)
+  const path = await producer.put('job')
+  expect((await taking).path).toBe(path)
+})
+
+leaderTest('cancelled calls give up their one watch on the server', async () => {
+  await using world = await World.start()
+  const [zk, stop] = [await world.client(), new AbortController()]
+  const calls = Promise.allSettled([1, 2, 3].map(() => new FifoQueue(zk, PATH).take({ signal: stop.signal })))
+  await until(async () => (await world.watchCount()) === 1)
+  await zk.sync()
+  stop.abort()
+  await calls
+  await zk.sync()
+  expect([await world.watchCount(), await zk.exists(PATH)]).toEqual([0, null])
+})
+
+leaderTest(
+  'behind a member with the extension, a leader without it is passed by the fallback, and asked again after a minute',
+  async () => {
+    let isOldLeader = true
+    const rewriter = QueueRewriter.prototype as unknown as {
+      rewriteFor(marker: unknown, parts: unknown, changes: unknown): unknown
+    }
+    const { rewriteFor } = rewriter
+    using _ = vi.spyOn(rewriter, 'rewriteFor').mockImplementation(function (this: unknown, marker, parts, changes) {
+      return isOldLeader ? parts : rewriteFor.call(this, marker, parts, changes)
+    })
+    await using ensemble = await startEnsemble(3, { properties: { maxSessionTimeout: 600_000 } })
+    await using producer = await connect(ensemble.followers()[0]?.connectString ?? '')
+    let skippedMs = 0
+    const { runtime } = producer
+    const clock = { nowMs: () => runtime.clock.nowMs(), monotonicMs: () => runtime.clock.monotonicMs() + skippedMs }
+    await using zk = await connect(ensemble.followers()[1]?.connectString ?? '', {
+      runtime: { ...runtime, clock },
+      sessionTimeoutMs: 600_000,
+    })
+    const [queue, claims] = [new FifoQueue(producer, PATH), vi.spyOn(internalChecks.hooksOf(zk), 'claimJobs')]
+    const outcomes = (): string[] => claims.mock.settledResults.map(({ type }) => type)
+    expect(await queue.put('keyed', KEY)).toBe(await queue.put('twice', KEY))
+    await fill(producer, numbersUpTo(9))
+    await zk.sync()
+    expect([await run(zk, 10), outcomes()]).toEqual([['keyed', ...numbersUpTo(9)], ['rejected']])
+    expect(await zk.children(`${PATH}/taken`)).toEqual([])
+    isOldLeader = false
+    skippedMs = 60_000
+    await queue.put('later')
+    expect([await run(zk, 1, 1), outcomes()]).toEqual([['later'], ['rejected', 'fulfilled']])
+  },
+)
+
+leaderTest.each(['from the start', 'while a worker waits'])('a queue drains if memory refuses its index %s', async (when) => {
+  await using world = await World.start()
+  const [zk, producer] = [await world.client(), await world.client()]
+  using memory = vi.spyOn(MemoryGuard.prototype, 'takeIndex').mockReturnValue(when !== 'from the start')
+  const [queue, looks] = [new FifoQueue(producer, PATH), vi.spyOn(internalChecks.hooksOf(zk), 'readQueue')]
+  const running = run(zk, 101)
+  await until(() => looks.mock.settledResults[0]?.type === 'fulfilled')
+  memory.mockReturnValue(false)
+  await queue.pause()
+  expect(await queue.put('keyed', KEY)).toBe(await queue.put('twice', KEY))
+  await fill(producer, numbersUpTo(100))
+  expect(await queue.jobCounts()).toMatchObject({ waiting: 101 })
+  await queue.resume()
+  expect([await running, await queue.size()]).toEqual([['keyed', ...numbersUpTo(100)], 0])
+})
+
+test.each([{}, SMALL_REPLIES])('jobs of any size up to the limit of a reply arrive whole and in order: %o', async (options) => {
+  await using world = await World.start()
+  const lengths = 'maxReplyBytes' in options ? [9_000, 0, 19_000, 11_000, 5] : [70_000, 0, 900_000, 140_000, 5]
+  const jobs = numbersUpTo(20).map((job, index) => job.padEnd(lengths[index % lengths.length] ?? 0, '.'))
+  await fill(await world.client(), jobs)
+  const seen = await run(await world.client(options), jobs.length)
+  expect(seen.map((job, index) => job === jobs[index])).toEqual(jobs.map(() => true))
+})
+
+test('a job that exceeds maxReplyBytes rejects the call, which names the option, and stays free for others', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const [path] = await fill(zk, ['x'.repeat(30_000)])
+  const taking = new FifoQueue(await world.client(SMALL_REPLIES), PATH).take()
+  await expect(taking).rejects.toMatchObject({ code: 'REPLY_TOO_LARGE', message: expect.stringContaining('maxReplyBytes') })
+  expect((await new FifoQueue(zk, PATH).take()).path).toBe(path)
+})
+
+leaderTest.each(['short', 'long'])(
+  'a backlog above maxReplyBytes with %s names can be inspected, changed and drained',
+  async (names) => {
+    await using world = await World.start()
+    const zk = await world.client(SMALL_REPLIES)
+    const [queue, jobs] = [new FifoQueue(zk, PATH, TEXT), numbersUpTo(400)]
+    const keyOf = (job: string) => ({ deduplicationKey: job.padEnd(names === 'long' ? 100 : 0, names === 'long' ? '/' : '') })
+    const producer = new FifoQueue(await world.client(), PATH)
+    const paths = await Promise.all(jobs.map((job) => producer.put(job, keyOf(job))))
+    expect([await queue.size(), await queue.jobCounts(), await queue.job(jobIdOf(paths[7] ?? ''))]).toMatchObject([
+      400,
+      { waiting: 400 },
+      { path: paths[7] },
+    ])
+    expect(await Promise.all(jobs.map((job) => queue.put('twice', keyOf(job))))).toEqual(paths)
+    expect((await Array.fromAsync(queue.jobs('waiting', { limit: 400 }))).map(({ path }) => path)).toEqual(paths)
+    expect([await queue.cancel(paths[0] ?? ''), await queue.cancel(keyOf('1'))]).toEqual([true, true])
+    expect([await run(zk, 398, 64), await queue.size()]).toEqual([jobs.slice(2), 0])
+  },
+)
+
+fallbackTest('a backlog above maxReplyBytes rejects each call that must list it, and names the option', async () => {
+  await using world = await World.start()
+  const [path = null] = await fill(await world.client(), numbersUpTo(400))
+  const queue = new FifoQueue(await world.client(SMALL_REPLIES), PATH)
+  const calls = [
+    () => queue.take(),
+    () => queue.poll(),
+    () => queue.process(() => undefined),
+    () => queue.jobCounts(),
+    () => queue.cancel(jobIdOf(path)),
+    () => queue.put('job', KEY),
+  ]
+  for (const call of calls)
+    await expect(call()).rejects.toMatchObject({ code: 'REPLY_TOO_LARGE', message: expect.stringContaining('maxReplyBytes') })
+})
