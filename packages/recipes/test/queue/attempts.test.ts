@@ -197,7 +197,7 @@ test('at a hard count quota the client counts the attempts, and a failing entry 
 /** Calls `interrupt` when the next claim can no longer be stopped, and the client has not read its entry yet. */
 function duringClaim(zk: ZooKeeper, interrupt: () => void): void {
   const hooks = internalChecks.hooksOf(zk)
-  const [get, { claimJobs }] = [zk.get.bind(zk), hooks]
+  const [get, claimJobs] = [zk.get.bind(zk), hooks.claimJobs.bind(hooks)]
   const watchLeader = () =>
     vi.spyOn(hooks, 'claimJobs').mockImplementationOnce((...given) => {
       const claiming = claimJobs(...given)

@@ -70,7 +70,7 @@ leaderTest('a duplicate whose job ends before its path is looked up is put again
   await using world = await World.start()
   const [zk, rival] = [await world.client(), new FifoQueue(await world.client(), PATH)]
   const [queue, hooks] = [new FifoQueue(zk, PATH), internalChecks.hooksOf(zk)]
-  const { readQueue } = hooks
+  const readQueue = hooks.readQueue.bind(hooks)
   await queue.put('old', KEY)
   const reads = vi.spyOn(hooks, 'readQueue').mockImplementationOnce(async (...given) => {
     await (await rival.take()).acknowledge()

@@ -1,8 +1,9 @@
 // What a worker does when the leader's route meets a lost reply, a server without the extension, or a limit of memory or size.
 
-import { connect, decodeText, internalChecks, silentLogger, type ZooKeeper } from '@tskeeper/client'
+import { connect, decodeText, internalChecks, OPEN_ACL, Perm, silentLogger, type ZooKeeper } from '@tskeeper/client'
 import { startEnsemble } from '@tskeeper/testing'
 import { expect, vi } from 'vitest'
+import { withQueueFallback } from '../../../../tests/support/queue-fallback.ts'
 import { QueueRewriter } from '../../../server/src/queues/queue-rewriter.ts'
 import { MemoryGuard } from '../../../server/src/writes/memory-guard.ts'
 import { FifoQueue, jobIdOf, textCodec } from '../../src/index.ts'
@@ -79,13 +80,35 @@ leaderTest('a worker gets its job although the reply to the look after its claim
   const zk = await world.proxied()
   const [queue, hooks] = [new FifoQueue(zk, PATH), internalChecks.hooksOf(zk)]
   await fill(zk, ['first', 'second'])
-  const [{ claimJobs }, lost] = [hooks, latch()]
+  const [claimJobs, lost] = [hooks.claimJobs.bind(hooks), latch()]
   const claims = vi.spyOn(hooks, 'claimJobs').mockImplementationOnce((...given) => {
     void world.proxy.loseReplyTo(Opcode.exists).then(lost.open)
     return claimJobs(...given)
   })
   const [entry] = await Promise.all([queue.take(), lost.opened])
   expect([decodeText(entry.data), entry.attempt, claims.mock.calls.length]).toEqual(['first', 1, 1])
+})
+
+test('a worker that may not read the first job gets NO_AUTH instead of its data, and leaves it free', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const [queue, [path]] = [new FifoQueue(zk, PATH), await fill(zk, ['secret'])]
+  await zk.setAcl(path ?? '', [{ perms: Perm.all & ~Perm.read, scheme: 'world', id: 'anyone' }])
+  await expect(queue.take()).rejects.toMatchObject({ code: 'NO_AUTH', path })
+  expect(await zk.children(`${PATH}/taken`)).toEqual([])
+  await zk.setAcl(path ?? '', OPEN_ACL)
+  expect((await queue.take()).path).toBe(path)
+})
+
+leaderTest("a worker whose new connection's member lacks the extension asks the leader for no claim", async () => {
+  await using world = await World.start()
+  const zk = await world.proxied()
+  const queue = new FifoQueue(zk, PATH, TEXT)
+  await fill(zk, numbersUpTo(3))
+  await queue.take()
+  const claims = vi.spyOn(internalChecks.hooksOf(withQueueFallback(zk)), 'claimJobs')
+  await world.cutAndReconnect(zk)
+  expect([decodeText((await queue.take()).data), claims.mock.calls]).toEqual(['1', []])
 })
 
 leaderTest('a waiting worker joins the line again on a new connection', async () => {
@@ -115,7 +138,7 @@ leaderTest(
   async () => {
     let isOldLeader = true
     const rewriter = QueueRewriter.prototype as unknown as {
-      rewriteFor(marker: unknown, parts: unknown, changes: unknown): unknown
+      rewriteFor: (marker: unknown, parts: unknown, changes: unknown) => unknown
     }
     const { rewriteFor } = rewriter
     using _ = vi.spyOn(rewriter, 'rewriteFor').mockImplementation(function (this: unknown, marker, parts, changes) {

@@ -327,7 +327,7 @@ test('every entry is acknowledged in the end, although takers lose their session
 /** Aborts when the client's first read of the queue is in flight. Returns a function that counts its requests. */
 function abortDuringFirstRead(zk: ZooKeeper, stop: AbortController): () => number {
   const hooks = internalChecks.hooksOf(zk)
-  const [children, { readQueue }] = [zk.children.bind(zk), hooks]
+  const [children, readQueue] = [zk.children.bind(zk), hooks.readQueue.bind(hooks)]
   let count = 0
   // The fallback lists the entries and the claims.
   const note = (): void => void (++count === byRoute({ leader: 1, fallback: 2 }) && queueMicrotask(() => stop.abort()))

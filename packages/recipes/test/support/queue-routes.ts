@@ -8,7 +8,7 @@ import type { TakenEntry, TakeSide } from '../../src/index.ts'
 import { queueRoute, until } from './world.ts'
 
 type Route = NonNullable<typeof queueRoute.current>
-type RouteTest = ((name: string, body: () => unknown) => void) & Pick<TestAPI, 'each'>
+type RouteTest = ((name: string, body: () => Promise<void>) => void) & Pick<TestAPI, 'each'>
 
 /** Another server is Apache's, which has only one route. */
 export const test: RouteTest = onRoutes(process.env['TSKEEPER_TEST_SERVER'] === undefined ? ['leader', 'fallback'] : ['fallback'])
@@ -53,9 +53,9 @@ function onRoutes(routes: readonly Route[]): RouteTest {
         add()
       })
   }
-  const each = (cases: readonly unknown[]) => (name: string, body: () => unknown) =>
+  const each = (cases: readonly unknown[]) => (name: string, body: () => Promise<void>) =>
     declare(() => plainTest.each(cases)(name, body))
-  return Object.assign((name: string, body: () => unknown) => declare(() => plainTest(name, body)), {
+  return Object.assign((name: string, body: () => Promise<void>) => declare(() => plainTest(name, body)), {
     each: each as TestAPI['each'],
   })
 }
