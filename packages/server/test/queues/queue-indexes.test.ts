@@ -103,28 +103,28 @@ test('until the index is whole, reads, claims and keyed puts are told to come ag
 test.each(['jobs come and go', 'the directories are replaced'])(
   'an index that is built in slices is right if %s meanwhile',
   async (event) => {
-    const limits = { ...DEFAULT_SCHEDULER_LIMITS, sliceNodes: 8, stepsPerTurn: 8 }
+    const limits = { ...DEFAULT_SCHEDULER_LIMITS, sliceNodes: 32, stepsPerTurn: 4 }
     const [server, draw] = [await VirtualServer.start({}, 0, undefined, undefined, limits), seededDraws()]
-    const names = namesUpTo(600)
+    const [names, isReplaced] = [namesUpTo(600), event === 'the directories are replaced']
     const client = fillQueue(server, names)
-    for (const name of names.slice(0, 200)) client.write(create(`${CLAIMS}/${name}`))
+    const claimed = names.slice(0, 20).map((name) => `${CLAIMS}/${name}`)
+    client.write(...claimed.map((path) => create(path)))
+    // The replacement begins when the build is in the middle of the entries.
+    const removals = [...claimed, ...names.map((name) => `${ENTRIES}/${name}`), ENTRIES, CLAIMS].map(remove)
+    const replacement = [...removals, create(CLAIMS), create(ENTRIES), put(nameOf(900))].map((part) => multiRequest([part]))
     const [reader, answers] = [new QueueClient(server), [] as unknown[]]
     for (let turn = 0; typeof answers.at(-1) !== 'number'; turn++) {
       reader.connection.send(queueRead(SIZE))
       const path = `${draw() < 0.5 ? ENTRIES : CLAIMS}/${nameOf(Math.floor(draw() * 700))}`
-      client.connection.send(multiRequest([draw() < 0.5 ? create(path) : remove(path)]))
-      if (event === 'the directories are replaced' && turn === 12) {
-        const paths = namesUpTo(700).flatMap((name) => [`${ENTRIES}/${name}`, `${CLAIMS}/${name}`])
-        client.connection.send(...paths.map((each) => multiRequest([remove(each)])))
-        client.connection.send(multiRequest([remove(ENTRIES), remove(CLAIMS), create(CLAIMS), create(ENTRIES), put(nameOf(900))]))
-      }
+      if (!isReplaced) client.connection.send(multiRequest([draw() < 0.5 ? create(path) : remove(path)]))
+      else if (turn === 12) client.connection.send(...replacement)
       server.turn()
       answers.push(...reader.takeReplies().map(answerOf))
     }
     server.settle()
     reader.takeReplies()
     const [entries, claims] = [reader.children(ENTRIES), reader.children(CLAIMS)]
-    expect(answers.length).toBeGreaterThan(12)
+    expect([answers.length > 12, entries.length === 1]).toEqual([true, isReplaced])
     expect([listed(reader, 'all'), listed(reader, 'running')]).toEqual([entries, entries.filter((name) => claims.includes(name))])
   },
 )
