@@ -8,7 +8,8 @@ import type { TakenEntry, TakeSide } from '../../src/index.ts'
 import { queueRoute, until } from './world.ts'
 
 type Route = NonNullable<typeof queueRoute.current>
-type RouteTest = ((name: string, body: () => Promise<void>) => void) & Pick<TestAPI, 'each'>
+type Body = () => void | Promise<void>
+type RouteTest = ((name: string, body: Body) => void) & Pick<TestAPI, 'each'>
 
 /** Another server is Apache's, which has only one route. */
 export const test: RouteTest = onRoutes(process.env['TSKEEPER_TEST_SERVER'] === undefined ? ['leader', 'fallback'] : ['fallback'])
@@ -53,9 +54,8 @@ function onRoutes(routes: readonly Route[]): RouteTest {
         add()
       })
   }
-  const each = (cases: readonly unknown[]) => (name: string, body: () => Promise<void>) =>
-    declare(() => plainTest.each(cases)(name, body))
-  return Object.assign((name: string, body: () => Promise<void>) => declare(() => plainTest(name, body)), {
+  const each = (cases: readonly unknown[]) => (name: string, body: Body) => declare(() => plainTest.each(cases)(name, body))
+  return Object.assign((name: string, body: Body) => declare(() => plainTest(name, body)), {
     each: each as TestAPI['each'],
   })
 }
