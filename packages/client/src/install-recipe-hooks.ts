@@ -7,11 +7,11 @@ import { ProtectedCreate } from './calls/protected-create.ts'
 import { remainingQuota } from './calls/remaining-quota.ts'
 import type { Chroot } from './chroot.ts'
 import { type RequestOptions, WRITE_GUARD_OPTION } from './connection/request.ts'
-import { claimJobs, claimOps, deleteAll, type QueueReading, readQueue } from './operations/queue-operations.ts'
+import { claimJobs, claimOps, deleteAll, readQueue } from './operations/queue-operations.ts'
 import { getChildren } from './operations/read-operations.ts'
 import { removeWatches } from './operations/watch-operations.ts'
 import { createContainer, deleteNode } from './operations/write-operations.ts'
-import { RECIPE_HOOKS_KEY, type RecipeHooks } from './recipe-hooks.ts'
+import { type QueueReading, RECIPE_HOOKS_KEY, type RecipeHooks } from './recipe-hooks.ts'
 import type { Session } from './session/session.ts'
 import type { Waker } from './watch/waker.ts'
 import type { WatchKind } from './watch/watch-event.ts'
@@ -30,6 +30,7 @@ export function installRecipeHooks(client: object, session: Session, chroot: Chr
   const hooks: RecipeHooks = {
     name: session.settings.name,
     recipeTimeoutMs: session.settings.recipeTimeoutMs,
+    maxReplyBytes: session.settings.maxReplyBytes,
     addsPins: session.settings.addsPins,
     defer: (call) => session.deferred.add(call),
     guard: (guard): RequestOptions => ({ [WRITE_GUARD_OPTION]: { serverPath: chroot.toServer(guard.path), ...guard } }),

@@ -14,11 +14,11 @@ export const TIMEOUT_MS = 600_000
 export class CheckedQueue {
   readonly ledger: JobLedger = new JobLedger()
   readonly workers: readonly ClientProcess<'worker'>[]
-  readonly #client: QueueClient
-  #nextNumber = 0
+  private readonly client: QueueClient
+  private nextNumber = 0
 
   private constructor(client: QueueClient, workers: readonly ClientProcess<'worker'>[]) {
-    this.#client = client
+    this.client = client
     this.workers = workers
   }
 
@@ -29,8 +29,8 @@ export class CheckedQueue {
 
   /** Reserves `count` consecutive job numbers, and returns the first. */
   takeNumbers(count: number): number {
-    this.#nextNumber += count
-    return this.#nextNumber - count
+    this.nextNumber += count
+    return this.nextNumber - count
   }
 
   /** Adds jobs until `count` are waiting. Returns the last one that it added. */
@@ -38,7 +38,7 @@ export class CheckedQueue {
     let jobs: JobRecord[] = []
     while (this.ledger.waitingCount < count) {
       const length = Math.min(FILL_BATCH_JOBS, count - this.ledger.waitingCount)
-      jobs = await this.#client.fill(Array.from({ length }, () => payloadOf(this.takeNumbers(1))))
+      jobs = await this.client.fill(Array.from({ length }, () => payloadOf(this.takeNumbers(1))))
       this.ledger.recordPuts(jobs)
     }
     return jobs.at(-1)
@@ -76,7 +76,7 @@ export class CheckedQueue {
   /** Runs the remaining jobs, because only an empty queue shows that none was lost. */
   async drain(): Promise<void> {
     await this.startWorkers(0)
-    await until('the queue is empty', async () => (await this.#client.size()) === 0)
+    await until('the queue is empty', async () => (await this.client.size()) === 0)
     await this.stopWorkers()
     this.ledger.checkComplete()
   }

@@ -16,15 +16,15 @@ export class ClientProcess<R extends Role> implements AsyncDisposable {
   onProgress = (): void => {}
   /** Rejects when the process exits. An error in the child ends it, so the error appears on the standard error. */
   readonly failure: Promise<never>
-  readonly #child: ChildProcess
-  #onResult = (_result: unknown): void => {}
+  private readonly child: ChildProcess
+  private onResult = (_result: unknown): void => {}
 
   private constructor(role: R, args: readonly unknown[]) {
-    this.#child = fork(import.meta.filename, [role, JSON.stringify(args)])
-    this.#child.on('message', (message: 'progress' | { result: unknown }) =>
-      message === 'progress' ? this.onProgress() : this.#onResult(message.result),
+    this.child = fork(import.meta.filename, [role, JSON.stringify(args)])
+    this.child.on('message', (message: 'progress' | { result: unknown }) =>
+      message === 'progress' ? this.onProgress() : this.onResult(message.result),
     )
-    this.failure = once(this.#child, 'exit').then(([code, signal]) => {
+    this.failure = once(this.child, 'exit').then(([code, signal]) => {
       throw new Error(`a ${role} has exited with ${signal ?? `code ${code}`}`)
     })
   }
@@ -32,26 +32,26 @@ export class ClientProcess<R extends Role> implements AsyncDisposable {
   /** Resolves when the process has connected to the servers. */
   static async start<R extends Role>(role: R, ...args: Parameters<(typeof CLIENT_ROLES)[R]>): Promise<ClientProcess<R>> {
     const client = new ClientProcess(role, args)
-    await client.#nextResult()
+    await client.nextResult()
     return client
   }
 
   get pid(): number {
-    return this.#child.pid ?? 0
+    return this.child.pid ?? 0
   }
 
   /** Only one call may be outstanding. */
   call<N extends keyof Calls<R>>(name: N, ...args: ArgumentsOf<Calls<R>[N]>): Promise<ResultOf<Calls<R>[N]>> {
-    if (this.#child.connected) this.#child.send({ name, args })
-    return this.#nextResult() as Promise<ResultOf<Calls<R>[N]>>
+    if (this.child.connected) this.child.send({ name, args })
+    return this.nextResult() as Promise<ResultOf<Calls<R>[N]>>
   }
 
-  #nextResult(): Promise<unknown> {
-    return Promise.race([this.failure, new Promise((resolve) => (this.#onResult = resolve))])
+  private nextResult(): Promise<unknown> {
+    return Promise.race([this.failure, new Promise((resolve) => (this.onResult = resolve))])
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#child.kill()
+    this.child.kill()
     await Promise.allSettled([this.failure])
   }
 }

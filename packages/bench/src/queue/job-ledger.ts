@@ -12,25 +12,25 @@ export function payloadOf(number: number): string {
 
 export class JobLedger {
   /** The payload of each job that has not run yet. */
-  readonly #waiting = new Map<string, string>()
+  private readonly waiting = new Map<string, string>()
 
   get waitingCount(): number {
-    return this.#waiting.size
+    return this.waiting.size
   }
 
   recordPuts(jobs: readonly JobRecord[]): void {
     for (const [id, payload] of jobs) {
-      if (this.#waiting.has(id)) throw new Error(`two jobs have the id ${id}`)
-      this.#waiting.set(id, payload)
+      if (this.waiting.has(id)) throw new Error(`two jobs have the id ${id}`)
+      this.waiting.set(id, payload)
     }
   }
 
   recordRuns(jobs: readonly JobRecord[]): void {
     for (const [id, payload] of jobs) {
-      const expected = this.#waiting.get(id)
+      const expected = this.waiting.get(id)
       if (expected === undefined) throw new Error(`the job ${id} ran twice, or no put has added it`)
       if (payload !== expected) throw new Error(`the job ${id} ran with the payload ${payload} instead of ${expected}`)
-      this.#waiting.delete(id)
+      this.waiting.delete(id)
     }
   }
 

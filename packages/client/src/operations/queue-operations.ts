@@ -2,30 +2,12 @@
 
 import { type Acl, ByteReader, baseName, CreateMode, ErrorCode, Op, readMultiHeader, STAT_SIZE } from '@tskeeper/protocol'
 import { CLAIMS_DIRECTORY } from '@tskeeper/protocol/layouts'
-import { CLAIM_REQUEST_NAME, type ClaimRequest, QUEUE_MARKER, type QueueReply } from '@tskeeper/protocol/queues'
+import { CLAIM_REQUEST_NAME, type ClaimRequest, QUEUE_MARKER } from '@tskeeper/protocol/queues'
 import { encodeText } from '../data-encoding.ts'
-import { readStat, type Stat } from '../stat.ts'
+import type { Grant, HeldJob, QueueReading } from '../recipe-hooks.ts'
+import { readStat } from '../stat.ts'
 import { type MultiOp, multi, transactionError } from './multi-operations.ts'
 import type { Operation } from './operation.ts'
-
-/** The jobs that the leader has claimed for this session. */
-export interface Grant {
-  /** For each, whether the claim has counted the attempt in the entry's Stat. */
-  readonly areCounted: readonly boolean[]
-  /** Decoded on demand, because the look behind the claim usually brings them. */
-  names(): string[]
-}
-
-/** A claim of this session, with its entry. */
-export interface HeldJob {
-  readonly name: string
-  readonly czxid: bigint
-  readonly data: Uint8Array
-  readonly stat: Stat
-}
-
-/** Null if the server lacks the extension. */
-export type QueueReading<Answer> = { readonly reply: QueueReply<Answer>; readonly held: readonly HeldJob[] } | null
 
 export const readQueue: Operation<{ readonly read: object; readonly bytesMax: number }, QueueReading<unknown>> = {
   op: Op.exists,
@@ -52,7 +34,7 @@ export const readQueue: Operation<{ readonly read: object; readonly bytesMax: nu
   },
 }
 
-const MULTI = { op: multi.op, name: multi.name, isWrite: true, watchKind: null, resultIfMissing: undefined, encode: multi.encode }
+const MULTI = { op: multi.op, name: multi.name, isWrite: true, watchKind: null, resultIfMissing: undefined, encode: (...request: Parameters<typeof multi.encode>) => multi.encode(...request) }
 
 /** The two operations of a claim. `entries` is the directory of entries, and `chroot` the client's. */
 export function claimOps(chroot: string, entries: string, request: ClaimRequest, acl: readonly Acl[]): MultiOp[] {

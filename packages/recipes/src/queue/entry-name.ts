@@ -10,7 +10,6 @@ export const isDelayed: typeof layouts.isDelayed = layouts.isDelayed
 export const isRepeatedRetry: typeof layouts.isRepeatedRetry = layouts.isRepeatedRetry
 export const jobIdOf: typeof layouts.jobIdOf = layouts.jobIdOf
 export const deduplicationKeyPrefix: typeof layouts.keyPrefix = layouts.keyPrefix
-export const deduplicationKeyPrefixOf: typeof layouts.keyPrefixOf = layouts.keyPrefixOf
 export const entryNameBeforeFailure: typeof layouts.nameBeforeFailure = layouts.nameBeforeFailure
 export const parseEntryName: typeof layouts.parseEntryName = layouts.parseEntryName
 export const postponedEntryName: typeof layouts.postponedName = layouts.postponedName

@@ -421,8 +421,8 @@ export class EntryWriter {
   /** The paths of the entries that have these ids or keys. */
   async #find(by: 'id' | 'key', all: readonly string[], ignored: readonly string[] = []): Promise<Map<string | null, string>> {
     const paths = new Map<string | null, string>()
-    for (let start = 0; start < all.length; start += queues.BATCH_MAX) {
-      const texts = all.slice(start, start + queues.BATCH_MAX)
+    for (let start = 0; start < all.length; start += this.#extension.batchMax) {
+      const texts = all.slice(start, start + this.#extension.batchMax)
       for (const [at, names] of (await this.#extension.ask({ kind: 'find', by, texts }, null)).entries()) {
         const path = names.map((name) => childPath(this.#entries, name)).find((each) => !ignored.includes(each))
         if (path !== undefined) paths.set(texts[at] ?? '', path)
