@@ -34,7 +34,14 @@ export const readQueue: Operation<{ readonly read: object; readonly bytesMax: nu
   },
 }
 
-const MULTI = { op: multi.op, name: multi.name, isWrite: true, watchKind: null, resultIfMissing: undefined, encode: (...request: Parameters<typeof multi.encode>) => multi.encode(...request) }
+const MULTI = {
+  op: multi.op,
+  name: multi.name,
+  isWrite: true,
+  watchKind: null,
+  resultIfMissing: undefined,
+  encode: (...request: Parameters<typeof multi.encode>) => multi.encode(...request),
+}
 
 /** The two operations of a claim. `entries` is the directory of entries, and `chroot` the client's. */
 export function claimOps(chroot: string, entries: string, request: ClaimRequest, acl: readonly Acl[]): MultiOp[] {

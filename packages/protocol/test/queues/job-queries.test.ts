@@ -22,10 +22,12 @@ test("counts follow the caller's clock, and name the first waiting job with and 
     const model = new QueueModel(changes)
     const { waiting, delayed, running, all } = statesOf(model, nowMs, isRankTime)
     const answer = answerQuery(model.index, { kind: 'count', nowMs, isRankTime }, ALL, ALL)
-    const { oldest, ...counts } = answer as JobQueries['count']['answer']
+    const { oldest, eldest, ...counts } = answer as JobQueries['count']['answer']
     expect(counts).toEqual({ waiting: waiting.length, delayed: delayed.length, running: running.length })
     expect(answerQuery(model.index, { kind: 'size' }, ALL, ALL)).toBe(all.length)
     expect(namesOf(waiting)).toEqual(expect.arrayContaining([...oldest]))
+    const idTimes = (entries: readonly (EntryName | undefined)[]) => entries.map((entry) => entry?.idTimeMs || ALL)
+    expect(Math.min(...idTimes([...oldest, ...eldest].map((name) => model.index.get(name))))).toBe(Math.min(...idTimes(all)))
     const [plain] = sortedBy(
       waiting.filter(({ retryAtMs }) => retryAtMs === 0),
       ({ sequence }) => sequence,

@@ -13,14 +13,15 @@ test('jobCounts tells the states apart, and a job waits from the time when it is
   let skippedMs = 0
   const clock = { monotonicMs: () => runtime.clock.monotonicMs(), nowMs: () => runtime.clock.nowMs() + skippedMs }
   const queue = new DelayQueue(await world.client({ runtime: { ...runtime, clock } }), PATH)
-  expect(await queue.jobCounts()).toEqual({ waiting: 0, running: 0, delayed: 0, failed: 0, oldestWaitingMs: null })
+  expect(await queue.jobCounts()).toEqual({ waiting: 0, running: 0, delayed: 0, failed: 0, oldestWaitingMs: null, oldestAgeMs: null })
   for (const hours of [9, 0, 0, 0, 3]) await queue.put('job', { delayMs: hours * HOUR_MS })
   await (await queue.take()).fail()
   await (await queue.take()).retry({ delayMs: 2 * HOUR_MS })
   await queue.take()
-  expect(await queue.jobCounts()).toEqual({ waiting: 0, running: 1, delayed: 3, failed: 1, oldestWaitingMs: null })
+  expect(await queue.jobCounts()).toEqual({ waiting: 0, running: 1, delayed: 3, failed: 1, oldestWaitingMs: null, oldestAgeMs: expect.any(Number) })
   skippedMs = 5 * HOUR_MS
-  const { oldestWaitingMs, ...counts } = await queue.jobCounts()
+  const { oldestWaitingMs, oldestAgeMs, ...counts } = await queue.jobCounts()
+  expect(oldestAgeMs).toBeGreaterThanOrEqual(oldestWaitingMs ?? 0)
   expect([counts, Math.round((oldestWaitingMs ?? 0) / HOUR_MS)]).toEqual([{ waiting: 2, running: 1, delayed: 1, failed: 1 }, 3])
 })
 

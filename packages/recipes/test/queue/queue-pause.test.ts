@@ -131,8 +131,8 @@ fallbackTest('queue objects share one read of the pause, and its watch ends by i
     await new FifoQueue(zk, PATH).put(job)
     await (await new FifoQueue(zk, PATH).take()).acknowledge()
   }
-  // The limits have a watch of the same kind.
-  expect([reads(), expiries.length]).toEqual([1, 2])
+  // The limits and a timed pause have watches of the same kind.
+  expect([reads(), expiries.length]).toEqual([1, 3])
   for (const expire of expiries) expire()
   await zk.sync()
   await expect(zk.removeWatches(PAUSE)).rejects.toMatchObject({ code: 'NO_WATCHER' })

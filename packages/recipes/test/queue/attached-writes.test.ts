@@ -1,0 +1,217 @@
+import { decodeText, Perm, silentLogger, type ZooKeeper } from '@tskeeper/client'
+import { expect, vi } from 'vitest'
+import { DelayQueue, FifoQueue, type JobContext, PriorityQueue, textCodec } from '../../src/index.ts'
+import { test } from '../support/queue-routes.ts'
+import { Opcode, until, World } from '../support/test-world.ts'
+
+const TEXT = { codec: textCodec }
+const QUIET = { logger: silentLogger }
+
+function stages(zk: ZooKeeper, options = {}): [FifoQueue<string>, FifoQueue<string>] {
+  return [new FifoQueue(zk, '/app/one', { ...TEXT, ...options }), new FifoQueue(zk, '/app/two', TEXT)]
+}
+
+async function textsOf(queue: Pick<FifoQueue<string>, 'jobs'>, state: 'waiting' | 'delayed' = 'waiting'): Promise<string[]> {
+  return await Array.fromAsync(queue.jobs(state), (job) => job.decode())
+}
+
+/** Runs the handler until `isDone`. */
+async function work(
+  queue: FifoQueue<string>,
+  handler: (job: string, context: JobContext) => unknown,
+  isDone: () => Promise<boolean> = async () => (await queue.size()) === 0,
+  concurrency = 1,
+): Promise<void> {
+  const stop = new AbortController()
+  const processing = queue.process(handler, { signal: stop.signal, backoff: 0, concurrency })
+  await Promise.race([processing, until(isDone)])
+  stop.abort()
+  await processing
+}
+
+async function limit(zk: ZooKeeper, path: string, count: number): Promise<void> {
+  await zk.create(path, '', { withParents: true })
+  await zk.create(`/zookeeper/quota${path}/zookeeper_limits`, `count=-1,bytes=-1=;byteHardLimit=-1;countHardLimit=${count}`, {
+    withParents: true,
+  })
+  await zk.create(`/zookeeper/quota${path}/zookeeper_stats`, 'count=0,bytes=0')
+}
+
+test('puts into all kinds of queue and operations commit with the acknowledgement, in one transaction', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const [one, two] = stages(zk)
+  const [urgent, later] = [new PriorityQueue(zk, '/app/urgent', TEXT), new DelayQueue(zk, '/app/later', TEXT)]
+  await one.put('doc')
+  await work(one, (job, { attachPut, attach }) => {
+    for (const part of ['a', 'b']) attachPut(two, `${job} ${part}`)
+    attachPut(urgent, 'second', { priority: 2 })
+    attachPut(urgent, 'first', { priority: 1, deduplicationKey: 'k' })
+    attachPut(later, 'tomorrow', { delayMs: 86_400_000 })
+    attach({ type: 'create', path: '/app/done', data: job })
+  })
+  expect([await textsOf(two), await textsOf(urgent), await textsOf(later, 'delayed')]).toEqual([
+    ['doc a', 'doc b'],
+    ['first', 'second'],
+    ['tomorrow'],
+  ])
+  const zxids = await Promise.all(
+    ['one/entries', 'two/entries', 'later/entries', 'done'].map((path) => zk.exists(`/app/${path}`)),
+  )
+  expect(new Set(zxids.map((stat) => stat?.pzxid)).size).toBe(1)
+})
+
+test('a failed attempt and a lost claim write nothing', async () => {
+  await using world = await World.start()
+  const zk = await world.client(QUIET)
+  const [one, two] = stages(zk)
+  await one.put('doc')
+  await work(one, async (_, { attachPut, attempt, path }) => {
+    attachPut(two, `attempt ${attempt}`)
+    if (attempt === 1) throw new Error('failure')
+    if (attempt === 2) await zk.delete(path.replace('/entries/', '/taken/'))
+  })
+  expect(await textsOf(two)).toEqual(['attempt 3'])
+})
+
+test('a taken key is a success, and a job may put its own key', async () => {
+  await using world = await World.start()
+  const [one, two] = stages(await world.client())
+  await two.put('old', { deduplicationKey: 'k' })
+  await one.put('first', { deduplicationKey: 'own' })
+  const entry = await one.take()
+  entry.attachPut(two, 'new', { deduplicationKey: 'k' })
+  for (const job of ['once', 'twice']) entry.attachPut(two, job, { deduplicationKey: 'other' })
+  entry.attachPut(one, 'again', { deduplicationKey: 'own' })
+  await entry.acknowledge()
+  expect([await textsOf(one), await textsOf(two)]).toEqual([['again'], ['old', 'once']])
+})
+
+test('concurrent workers add each key once', async () => {
+  await using world = await World.start()
+  const [one, two] = stages(await world.client())
+  await Promise.all(Array.from({ length: 60 }, (_, index) => one.put(String(index % 20))))
+  const run = async (): Promise<void> => {
+    const [from, to] = stages(await world.client())
+    await work(from, (job, { attachPut }) => attachPut(to, job, { deduplicationKey: job }), undefined, 8)
+  }
+  await Promise.all([run(), run(), run()])
+  expect((await textsOf(two)).map(Number).sort((left, right) => left - right)).toEqual([...Array(20).keys()])
+})
+
+test.each([
+  { name: 'a missing node', attach: { type: 'set', path: '/missing', data: '' }, reason: /\/missing.*NO_NODE/ },
+  { name: 'a version', attach: { type: 'check', path: '/app', version: 7 }, reason: /BAD_VERSION/ },
+  { name: 'an ACL', attach: { type: 'create', path: '/closed/x' }, reason: /permission create on \/closed/ },
+  { name: 'a bad path', attach: { type: 'delete', path: 'relative' }, reason: /must start with/ },
+  { name: 'its size', attach: { type: 'create', path: '/big', data: 'x'.repeat(2_000_000) }, reason: /jute.maxbuffer/ },
+] as const)('a refusal for $name fails the attempt, and not the consumer', async ({ attach, reason }) => {
+  await using world = await World.start()
+  const zk = await world.client(QUIET)
+  const [one, two] = stages(zk, { attemptsMax: 2 })
+  await zk.create('/closed', '', { acl: [{ perms: Perm.read, scheme: 'world', id: 'anyone' }] })
+  for (const job of ['bad', 'good']) await one.put(job)
+  await work(one, (job, context) => {
+    context.attachPut(two, job)
+    if (job === 'bad') context.attach(attach)
+  })
+  expect([await textsOf(two), await one.failures()]).toMatchObject([['good'], [{ reason: expect.stringMatching(reason) }]])
+})
+
+test('a taken entry stays with its client after a refusal', async () => {
+  await using world = await World.start()
+  const [one] = stages(await world.client())
+  await one.put('doc')
+  const entry = await one.take()
+  entry.attach({ type: 'delete', path: '/missing' })
+  await expect(entry.acknowledge()).rejects.toMatchObject({ code: 'NO_NODE', path: '/missing' })
+  expect(entry.signal.aborted).toBe(false)
+  await entry.retry({ delayMs: 0 })
+  expect((await one.take()).attempt).toBe(2)
+})
+
+test('a full target gives jobs back without an attempt, and can still be drained', async () => {
+  await using world = await World.start({ enforceQuota: true })
+  const zk = await world.client(QUIET)
+  await limit(zk, '/app/two', 12)
+  const [one, two] = stages(zk, { attemptsMax: 1 })
+  await Promise.all(Array.from({ length: 30 }, () => one.put('doc')))
+  const isStuck = async () =>
+    Object.entries(await one.jobCounts()).every(([key, n]) => !/^(waiting|running)$/.test(key) || n === 0)
+  await work(one, (job, { attachPut }) => attachPut(two, job), isStuck, 16)
+  const [counts, moved] = [await one.jobCounts(), await two.size()]
+  expect([counts.failed, counts.delayed + moved, moved > 0 && moved < 12]).toEqual([0, 30, true])
+  const [delayed] = await Array.fromAsync(one.jobs('delayed'))
+  await one.runNow(delayed?.id ?? null)
+  const entry = await one.take()
+  for (let count = 0; count < 12; count++) entry.attachPut(two, 'part')
+  await expect(entry.acknowledge()).rejects.toMatchObject({ code: 'QUOTA_EXCEEDED' })
+  expect(await one.job(entry.id)).toMatchObject({ state: 'delayed', attempts: 0 })
+  await work(two, () => {})
+})
+
+test('a pipeline that fills one quota keeps moving', async () => {
+  await using world = await World.start({ enforceQuota: true })
+  const zk = await world.client(QUIET)
+  await limit(zk, '/app', 30)
+  const [one, two] = stages(zk)
+  await two.put('first')
+  let count = 1
+  while (await one.put('doc').catch(() => false)) count += 1
+  await work(one, (job, { attachPut }) => attachPut(two, job))
+  expect(await two.size()).toBe(count)
+})
+
+test.each(
+  [false, true].flatMap((retryWrites) => (['loseReplyTo', 'loseRequest'] as const).map((loss) => ({ retryWrites, loss }))),
+)('a lost connection doubles nothing, and an unknown outcome is reported: %o', async ({ retryWrites, loss }) => {
+  await using world = await World.start({})
+  const [one, two] = stages(await world.proxied({ retryWrites }))
+  await Promise.all([one.put('doc'), two.put('old')])
+  const entry = await one.take()
+  entry.attachPut(two, 'new')
+  const [outcome] = await Promise.allSettled([entry.acknowledge(), world.proxy[loss](Opcode.multi)])
+  const isUnknown = loss === 'loseReplyTo' && !retryWrites
+  expect(outcome).toMatchObject(isUnknown ? { reason: { mayHaveBeenApplied: true } } : { status: 'fulfilled' })
+  expect([await one.size(), await textsOf(two)]).toEqual([0, ['old', 'new']])
+})
+
+test('an acknowledgement whose request is lost does not take a cancel for its own commit', async () => {
+  await using world = await World.start({})
+  const [[one, two], [operator]] = [stages(await world.proxied()), stages(await world.client())]
+  await Promise.all([one.put('doc'), two.put('old')])
+  const entry = await one.take()
+  entry.attachPut(two, 'new')
+  const losing = world.proxy.loseRequest(Opcode.multi)
+  const outcome = entry.acknowledge().catch((error: unknown) => error)
+  await losing
+  world.proxy.block()
+  expect(await operator.cancel(entry.id, { running: true })).toBe(true)
+  world.proxy.unblock()
+  expect([await outcome, await textsOf(two)]).toMatchObject([{ code: 'SESSION_EXPIRED' }, ['old']])
+})
+
+test('mistakes are refused at once, and data is copied', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const [one, two] = stages(zk)
+  await one.put('doc')
+  const entry = await one.take()
+  const [, foreign] = stages(await world.client())
+  expect(() => entry.attachPut(foreign, 'job')).toThrow(/same client/)
+  expect(() => entry.attachPut(new FifoQueue(zk.at('/app'), '/two'), 'job')).toThrow(/same client/)
+  expect(() => entry.attachPut('/app/two' as never, ...([] as never))).toThrow(/a queue/)
+  expect(() => entry.attachPut(two, 'job', { deadlineMs: 5 })).toThrow(/deadlineMs/)
+  // @ts-expect-error: the priority is missing
+  expect(() => entry.attachPut(new PriorityQueue(zk, '/app/urgent'), 'job')).toThrow(/priority/)
+  // @ts-expect-error: the job has the wrong type
+  expect(() => entry.attachPut(new FifoQueue(zk, '/app/bytes'), 7)).toThrow(/attachPut/)
+  expect(() => entry.attach([{ type: 'delete', path: '/x' }] as never)).toThrow(/an operation such as/)
+  const data = Uint8Array.of(97)
+  entry.attach({ type: 'create', path: '/app/done', data })
+  data[0] = 98
+  const multi = vi.spyOn(zk, 'multi')
+  await entry.acknowledge()
+  expect([decodeText((await zk.get('/app/done')).data), multi.mock.calls.length]).toEqual(['a', 1])
+  expect(() => entry.attachPut(two, 'late')).toThrow(/has ended/)
+})
