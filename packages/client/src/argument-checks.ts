@@ -8,7 +8,7 @@ import type { OperationOptions } from './options.ts'
 import { missingHook } from './recipe-hooks.ts'
 import { type WarningTarget, warn } from './warning-logger.ts'
 
-export { hasMaskedPasswordHash, withoutTemporaryEntries } from '@tskeeper/protocol'
+export { hasMaskedPasswordHash, isOpenAcl, withoutTemporaryEntries } from '@tskeeper/protocol'
 export * as layouts from '@tskeeper/protocol/layouts'
 export * as queues from '@tskeeper/protocol/queues'
 export { asError, callAndLogFailure, inspected, messageOf } from './callback-errors.ts'

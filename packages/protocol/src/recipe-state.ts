@@ -255,13 +255,13 @@ export class RecipeStateReader {
       await this.jobsIn(path, ENTRIES_DIRECTORY),
       await this.jobsIn(path, `${DEAD_LETTER_DIRECTORY}/${ENTRIES_DIRECTORY}`),
     ]
-    const sample = entries === null ? this.source.anyChild?.(childPath(path, ENTRIES_DIRECTORY)) : null
+    const sampleOf = (directory: string): layouts.EntryName[] =>
+      [layouts.parseEntryName(this.source.anyChild?.(childPath(path, directory)) ?? '')].filter((job) => job !== null)
     // A parent of queues may have one that is named `failed`. The names of its jobs show that they have not failed.
-    const hasFailures = failed?.some((job) => layouts.nameBeforeFailure(job) !== null) === true
-    const hasJobs =
-      hasFailures ||
-      [entries, claims].some((jobs) => jobs !== null && jobs.length > 0) ||
-      layouts.parseEntryName(sample ?? '') !== null
+    const hasFailures = (failed ?? sampleOf(`${DEAD_LETTER_DIRECTORY}/${ENTRIES_DIRECTORY}`)).some(
+      (job) => layouts.nameBeforeFailure(job) !== null,
+    )
+    const hasJobs = hasFailures || (claims?.length ?? 0) > 0 || (entries ?? sampleOf(ENTRIES_DIRECTORY)).length > 0
     const isSetUp =
       names.includes(ENTRIES_DIRECTORY) && [CLAIMS_DIRECTORY, layouts.RECEIPTS_DIRECTORY].some((name) => names.includes(name))
     if (!hasJobs && !isSetUp && !(await this.hasOnlySettings(path, names))) return null

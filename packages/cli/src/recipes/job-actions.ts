@@ -1,20 +1,18 @@
 // The actions of `tskeeper queue` on jobs: it shows, cancels, requeues or discards them, ends their delay, or empties the queue.
 
-import { isZooKeeperError, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { isOpenAcl } from '@tskeeper/protocol'
-import { hexText, shownText } from '@tskeeper/protocol/basics'
-import { CLAIMS_DIRECTORY, ENTRIES_DIRECTORY, jobIdOf, parseEntryName } from '@tskeeper/protocol/layouts'
-import { DelayQueue, type FailedJob } from '@tskeeper/recipes'
+import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
+import { shownText } from '@tskeeper/protocol/basics'
+import type { JobProgress } from '@tskeeper/protocol/queues'
+import { DelayQueue } from '@tskeeper/recipes'
 import { CommandError } from '../command/command-error.ts'
 import { askConfirmation } from '../command/confirmation.ts'
 import type { Environment } from '../command/environment.ts'
-import { inheritedAcl } from '../subtree/inherited-acl.ts'
-import { ignoreErrorCodes } from '../subtree/tree-walk.ts'
-import { changeAllFailedJobs } from './failed-job-batches.ts'
 import { foundJobJson, foundJobText } from './job-list.ts'
+import { maintenanceOf } from './recipe-search.ts'
 
 /** How many jobs are changed at once. */
 const CONCURRENT_JOBS_MAX = 32
+const PROGRESS_JOBS = 10_000
 
 type JobOptions = { readonly [Name in 'requeue' | 'discard' | 'cancel' | 'run-now']?: readonly string[] | undefined } & {
   readonly [Name in 'yes' | 'json']?: boolean | undefined
@@ -61,69 +59,66 @@ export async function cancelOrRunNow(
 }
 
 /** Cancels the jobs that the queue has before the question, so that no job is deleted that the user has not been asked about. */
-export async function emptyQueue(client: ZooKeeper, path: string, values: JobOptions, environment: Environment): Promise<number> {
-  const list = async (directory: string): Promise<string[]> =>
-    (await client.children(`${path}/${directory}`).catch(ignoreErrorCodes('NO_NODE'))) || []
-  const [entries, claims] = [await list(ENTRIES_DIRECTORY), new Set(await list(CLAIMS_DIRECTORY))]
-  const names = entries.filter((name) => parseEntryName(name) !== null && !claims.has(name))
-  const question = `Delete the ${names.length} waiting and delayed jobs of ${shownText(path)}? Running and failed jobs stay.`
-  if (names.length > 0) await confirm(question, 'cancelled', values, environment)
-  const [queue, done] = [new DelayQueue(client, path), [] as string[]]
-  try {
-    await forEachJob(names, async (name) => {
-      if (await queue.cancel(`${path}/${ENTRIES_DIRECTORY}/${name}`)) done.push(jobIdOf(name))
-    })
-  } finally {
-    environment.out(resultText(path, 'cancelled', done, values))
-  }
-  const leftCount = (await list(ENTRIES_DIRECTORY)).length
+export async function emptyQueue(queue: DelayQueue, values: JobOptions, environment: Environment): Promise<number> {
+  const question = (count: number): string =>
+    `Delete the ${count} waiting and delayed jobs of ${shownText(queue.path)}? Running and failed jobs stay.`
+  await withProgress(queue, 'cancelled', question, values, environment, maintenanceOf(queue).cancelAll)
+  const leftCount = await queue.size()
   if (leftCount > 0) environment.error(`The queue still has ${jobCountText(leftCount)}: running, or added meanwhile\n`)
   return 0
 }
 
 export async function requeueOrDiscard(
-  client: ZooKeeper,
-  path: string,
+  queue: DelayQueue,
   action: 'requeue' | 'discard',
   values: JobOptions,
   environment: Environment,
 ): Promise<number> {
-  const wanted = new Set(values[action])
-  const isAll = wanted.delete('all')
-  // Requeuing the wrong copy loses nothing, so `--requeue` takes the first.
-  if (!isAll && action === 'discard') await refuseSharedIds(client, `${path}/failed/${ENTRIES_DIRECTORY}`, wanted)
-  // With a known ACL, a discard needs only its claim. At a full quota, a pause may have left no space for the protecting node.
-  const access = action === 'discard' ? await inheritedAcl(client, `${path}/failed`, {}) : {}
-  const queue = new DelayQueue(client, path, access)
-  if (isAll && action === 'discard')
-    await confirm(`Delete all ${await queue.failed.size()} failed jobs of ${shownText(path)}?`, 'discarded', values, environment)
-  const [done, busy, batch] = [[] as string[], [] as string[], [] as FailedJob[]]
-  const flush = (): Promise<void> =>
-    forEachJob(batch.splice(0), async (job) => ((await job[action]()) ? done : busy).push(job.id))
-  let closing: Promise<void> | undefined
-  const verb = `${action.replace(/e$/, '')}ed`
-  try {
-    const rest = isAll && wanted.size === 0 ? await changeAllFailedJobs(client, path, action, done) : null
-    for await (const job of rest?.size === 0 ? [] : queue.allFailures()) {
-      const isNamed = [job.id, job.path].filter((word) => wanted.delete(word)).length > 0
-      // A job that was requeued in a batch and has failed again has a new path.
-      if (!isNamed && !(rest?.has(job.path) ?? isAll)) continue
-      if (access.acl === undefined) await (closing ??= protectClaimsDirectory(client, `${path}/failed`))
-      if (batch.push(job) === CONCURRENT_JOBS_MAX) await flush()
-      if (!isAll && wanted.size === 0) break
-    }
-    await flush()
-  } finally {
-    environment.out(resultText(path, verb, done, values))
+  const question = action === 'requeue' ? null : (count: number) => `Delete all ${count} failed jobs of ${shownText(queue.path)}?`
+  let problemCount = 0
+  const report = (problem: string): void => {
+    problemCount += 1
+    environment.error(`${shownText(problem)}\n`)
   }
-  for (const id of busy) environment.error(`Another client has taken the job ${shownText(id)}\n`)
-  for (const word of wanted) environment.error(`${shownText(`${path} has no failed job ${word}`)}: --failed lists the ids\n`)
-  return busy.length + wanted.size === 0 ? 0 : 1
+  const change = async (progress: JobProgress): Promise<void> => {
+    const onTaken = (id: string): void => report(`Another client has taken the job ${id}`)
+    for (const word of await maintenanceOf(queue).changeFailed(action, values[action] ?? [], { ...progress, onTaken }))
+      report(`${queue.path} has no failed job ${word}: --failed lists the ids`)
+  }
+  await withProgress(queue, `${action.replace(/e$/, '')}ed`, question, values, environment, change).catch((error: unknown) => {
+    if (!isZooKeeperError(error, 'BAD_ARGUMENTS') || !error.message.startsWith('Several')) throw error
+    throw new CommandError(
+      `${error.message.split('\n').map(shownText).join('\n')}\nNothing was changed. Name the job by its path`,
+    )
+  })
+  return problemCount === 0 ? 0 : 1
 }
 
-async function confirm(question: string, verb: string, values: JobOptions, environment: Environment): Promise<void> {
-  if (!values.yes && (values.json || !(await askConfirmation(question, environment))))
-    throw new CommandError(`No job was ${verb}. Confirm with --yes`)
+/** Runs a change of many jobs, and prints the result even if it fails halfway. Only the JSON needs their ids in memory. */
+async function withProgress(
+  { path }: DelayQueue,
+  verb: string,
+  question: ((count: number) => string) | null,
+  values: JobOptions,
+  environment: Environment,
+  change: (progress: JobProgress) => Promise<void>,
+): Promise<void> {
+  const ids: string[] = []
+  let [count, isRefused] = [0, false]
+  const onChanged = (id: string): void => {
+    if (values.json) ids.push(id)
+    if (++count % PROGRESS_JOBS === 0) environment.progress?.(`${count} jobs ${verb}`)
+  }
+  const confirm = async (total: number): Promise<void> => {
+    isRefused = question !== null && !values.yes && (values.json || !(await askConfirmation(question(total), environment)))
+    if (isRefused) throw new CommandError(`No job was ${verb}. Confirm with --yes`)
+  }
+  try {
+    await change({ confirm, onChanged })
+  } finally {
+    if (count >= PROGRESS_JOBS) environment.progress?.('')
+    if (!isRefused) environment.out(resultText(path, verb, ids, values, count))
+  }
 }
 
 /** Awaits all calls of a batch before it throws, so that the caller can report every job that has changed. */
@@ -134,8 +129,8 @@ async function forEachJob<T>(jobs: readonly T[], change: (job: T) => Promise<unk
   }
 }
 
-function resultText(path: string, verb: string, ids: readonly string[], { json }: JobOptions): string {
-  return `${json ? shownText(JSON.stringify({ path, [verb]: ids })) : `${jobCountText(ids.length)} ${verb}`}\n`
+function resultText(path: string, verb: string, ids: readonly string[], { json }: JobOptions, count = ids.length): string {
+  return `${json ? shownText(JSON.stringify({ path, [verb]: ids })) : `${jobCountText(count)} ${verb}`}\n`
 }
 
 function jobCountText(count: number): string {
@@ -144,45 +139,4 @@ function jobCountText(count: number): string {
 
 function goneText(path: string, job: string): string {
   return shownText(`${path} has no job ${job}: it is finished or cancelled, or belongs to another queue`)
-}
-
-/** Throws if one of `ids` matches several jobs, as it does after a job was copied. */
-async function refuseSharedIds(client: ZooKeeper, entries: string, ids: ReadonlySet<string>): Promise<void> {
-  const names = (await client.children(entries).catch(ignoreErrorCodes('NO_NODE'))) || []
-  const unmatched = new Set(ids)
-  const shared = names.map(jobIdOf).find((id) => ids.has(id) && !unmatched.delete(id))
-  if (shared === undefined) return
-  const paths = names.filter((name) => jobIdOf(name) === shared).map((name) => `  ${shownText(`${entries}/${name}`)}\n`)
-  throw new CommandError(
-    `Several failed jobs have the id ${shownText(shared)}:\n${paths.sort().join('')}Nothing was changed. Name the job by its path`,
-  )
-}
-
-/**
- * Creates `<queue>/taken` with the queue's ACL, and adds an ephemeral child so that it is not deleted before the session ends. Moving a job
- * first creates a claim node there, and the queue recipe would otherwise create the directory with the open ACL.
- */
-async function protectClaimsDirectory(client: ZooKeeper, queue: string): Promise<void> {
-  const claims = `${queue}/${CLAIMS_DIRECTORY}`
-  const marker = `${claims}/_tskeeper_command_${hexText(client.sessionId)}`
-  const { acl } = await inheritedAcl(client, queue, {})
-  const isNew = (await client.exists(claims)) === null
-  const createPersistent = (refusal: unknown): Promise<unknown> => {
-    if (!isZooKeeperError(refusal, 'UNIMPLEMENTED')) throw refusal
-    // ZooKeeper 3.4 has no containers. It closes the connection after its refusal, which loses the next request.
-    return client.create(claims, '', { retry: retries.bounded({ repeatsAmbiguousWrites: true }), ...(acl && { acl }) })
-  }
-  try {
-    if (isNew) await client.create(claims, '', { mode: 'container', ...(acl && { acl }) }).catch(createPersistent)
-    await client.create(marker, '', { mode: 'ephemeral' })
-  } catch (error) {
-    if (isZooKeeperError(error, isNew ? 'NODE_EXISTS' : 'NO_NODE')) return protectClaimsDirectory(client, queue)
-    throw error
-  }
-  // If masked password hashes prevented copying the queue's ACL and the new directory ended up open to everyone, delete it and fail.
-  if (!isNew || acl !== undefined || !isOpenAcl((await client.getAcl(claims)).acl)) return
-  // A worker may have put its claim there meanwhile, which must stay.
-  await client.delete(marker)
-  await client.delete(claims).catch(ignoreErrorCodes('NOT_EMPTY', 'NO_NODE'))
-  throw new ZooKeeperError('NO_AUTH', `the ACL of ${queue} is masked`, { path: queue })
 }

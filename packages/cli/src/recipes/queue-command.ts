@@ -17,6 +17,7 @@ import {
 } from '@tskeeper/protocol/layouts'
 import { RecipeStateReader } from '@tskeeper/protocol/recipe-state'
 import { DelayQueue, type QueueLimits } from '@tskeeper/recipes'
+import { limitsText } from '@tskeeper/server/internal/offline/limits-text'
 import { readDuration } from '@tskeeper/server/internal/offline/time-format'
 import { CommandError } from '../command/command-error.ts'
 import { type ParsedOptionValues, readCommandLine } from '../command/command-line.ts'
@@ -29,8 +30,8 @@ import { durationText } from '../text/time-arguments.ts'
 import { cancelOrRunNow, emptyQueue, requeueOrDiscard, showJob } from './job-actions.ts'
 import { failedJobJson, failedJobText, type JobPageRequest, printJobPage } from './job-list.ts'
 import { runningJobsText, sinceText } from './locks-text.ts'
-import { findQueues, limitsText, printQueues, type QueueSearch } from './queue-list.ts'
-import { ClientRecipeSource } from './recipe-search.ts'
+import { findQueues, printQueues, type QueueSearch } from './queue-list.ts'
+import { ClientRecipeSource, QueueSource } from './recipe-search.ts'
 
 /** The maximum number of failed jobs that the overview lists. */
 const LISTED_MAX = 10
@@ -121,11 +122,11 @@ export async function runQueue(args: readonly string[], environment: Environment
     if (limits !== null) return await setLimits(client, queue, below === null, limits, values, environment)
     if (below !== null && !isMissing) environment.error(noQueueText(path, below))
     if (values.job !== undefined) return await showJob(queue, values.job, values, environment)
-    if (values.empty) return await emptyQueue(client, path, values, environment)
+    if (values.empty) return await emptyQueue(queue, values, environment)
     for (const action of ['cancel', 'run-now'] as const)
       if (values[action] !== undefined) return await cancelOrRunNow(client, path, action, values, environment)
     for (const action of ['requeue', 'discard'] as const)
-      if (values[action] !== undefined) return await requeueOrDiscard(client, path, action, values, environment)
+      if (values[action] !== undefined) return await requeueOrDiscard(queue, action, values, environment)
     await (page === null ? show(client, queue, values, environment) : printJobPage(queue, page, environment))
     return 0
   } catch (error) {
@@ -191,8 +192,7 @@ async function queuesBelow(client: ZooKeeper, path: string): Promise<QueueSearch
   const isInUse = async (): Promise<boolean> =>
     (await hasChild(client, path, ENTRIES_DIRECTORY)) && (await hasChild(client, path, CLAIMS_DIRECTORY))
   if (path !== '/' && (await isInUse())) return null
-  const search = await findQueues(client, path)
-  return path !== '/' && search.paths.includes(path) ? null : search
+  return await findQueues(client, path)
 }
 
 /** Whether the command removes a pause or limits that exist. A program may have put them on a parent of queues by mistake. */
@@ -213,7 +213,7 @@ async function hasChild(client: ZooKeeper, path: string, name: string): Promise<
 
 /** A queue can be paused or limited before its first job. But a wrong path must not look like a stopped queue. */
 async function warnOfUnusedQueue(client: ZooKeeper, path: string, verb: string, environment: Environment): Promise<void> {
-  const names = (await client.children(path).catch(ignoreErrorCodes('NO_AUTH', 'NO_NODE'))) || []
+  const names = (await new QueueSource(client, Number.POSITIVE_INFINITY).children(path)) ?? []
   if (names.some((name) => FLAT_JOB.test(name) || parseEntryName(name) !== null))
     throw new CommandError(
       `The children of ${shownText(path)} are jobs, so a consumer could take a new child for one. Name the queue above entries. kazoo's Queue and Curator's queues cannot be ${verb}`,
@@ -259,7 +259,7 @@ async function pauseOrResume(
 
 async function show(client: ZooKeeper, queue: DelayQueue, values: Options, environment: Environment): Promise<void> {
   const counts = await queue.jobCounts()
-  // `ClientRecipeSource` needs no limit here, because `jobCounts` has just listed the same claim nodes.
+  // This lists only the claims, whose number depends on the workers and not on the backlog.
   const reader = new RecipeStateReader(new ClientRecipeSource(client, Number.POSITIVE_INFINITY), RUNNING_MAX)
   const running = values.failed && !values.json ? [] : await reader.runningJobs(queue.path)
   const { isPaused, pausedAtMs } = await reader.pause(queue.path)

@@ -2,20 +2,20 @@
 
 import type { ZooKeeper } from '@tskeeper/client'
 import { shownText } from '@tskeeper/protocol/basics'
-import { NO_LIMITS, type QueueLimits } from '@tskeeper/protocol/layouts'
+import { DEAD_LETTER_DIRECTORY, NO_LIMITS } from '@tskeeper/protocol/layouts'
 import { type QueueState, RecipeStateReader } from '@tskeeper/protocol/recipe-state'
+import { limitsText } from '@tskeeper/server/internal/offline/limits-text'
 import type { Environment } from '../command/environment.ts'
 import { forEachConcurrently } from '../subtree/tree-walk.ts'
-import { exactDurationText } from '../text/time-arguments.ts'
 import { tableText } from './locks-text.ts'
-import { ClientRecipeSource, searchQueues } from './recipe-search.ts'
+import { isQueue, QueueSource, searchQueues } from './recipe-search.ts'
 
 /** The most nodes to search for queues. */
 const SEARCHED_MAX = 100_000
 const COUNTS = ['waiting', 'running', 'delayed', 'failed'] as const
 
 export interface QueueSearch {
-  /** Sorted. They include the searched path if it is a queue itself. */
+  /** Sorted. */
   readonly paths: readonly string[]
   /** A line for the user if the search may have missed queues, or an empty string. */
   readonly gapText: string
@@ -23,8 +23,10 @@ export interface QueueSearch {
 
 type QueueRow = Pick<QueueState, 'path' | (typeof COUNTS)[number] | 'isPaused' | 'pausedAtMs' | 'limits'>
 
-export async function findQueues(client: ZooKeeper, top: string): Promise<QueueSearch> {
-  const source = new ClientRecipeSource(client, SEARCHED_MAX)
+/** Null if `top` is a queue itself. */
+export async function findQueues(client: ZooKeeper, top: string): Promise<QueueSearch | null> {
+  const source = new QueueSource(client, SEARCHED_MAX)
+  if (top !== '/' && (await isQueue(source, top, (await source.list(top)) ?? []))) return null
   const paths = await searchQueues(source, top)
   return { paths, gapText: source.leftOut.size === 0 ? '' : 'The search left out nodes that are protected or too many.\n' }
 }
@@ -36,7 +38,7 @@ export async function printQueues(
   isJson: boolean,
   environment: Environment,
 ): Promise<void> {
-  const source = new ClientRecipeSource(client, Number.POSITIVE_INFINITY)
+  const source = new QueueSource(client, Number.POSITIVE_INFINITY)
   const rows = new Map<string, QueueRow>()
   await forEachConcurrently(paths, async (path) => void rows.set(path, await readRow(source, path)))
   const queues = paths.flatMap((path) => rows.get(path) ?? [])
@@ -57,13 +59,7 @@ export async function printQueues(
   environment.error(gap)
 }
 
-/** Such as `5 running, 100 per 1 min`. Empty without limits. */
-export function limitsText({ runningMax, rate }: QueueLimits): string {
-  const parts = [runningMax && `${runningMax} running`, rate && `${rate.count} per ${exactDurationText(rate.windowMs)}`]
-  return parts.filter((part) => part !== null).join(', ')
-}
-
-async function readRow(source: ClientRecipeSource, path: string): Promise<QueueRow> {
+async function readRow(source: QueueSource, path: string): Promise<QueueRow> {
   const reading = await new RecipeStateReader(source, 0).queue(path, (await source.children(path)) ?? [], Date.now())
   // The reader knows a queue by its jobs, so it gives nothing for one that is empty or hides them.
   const count = reading === null && source.leftOut.has(`${path}/entries`) ? null : 0
@@ -76,6 +72,9 @@ async function readRow(source: ClientRecipeSource, path: string): Promise<QueueR
     pausedAtMs: null,
     limits: NO_LIMITS,
   }
-  const { waiting, running, delayed, failed, isPaused, pausedAtMs, limits } = reading?.state ?? empty
+  // The reader has seen only the first jobs of a directory that has an index.
+  const [own, dead] = [source.summaries.get(path), source.summaries.get(`${path}/${DEAD_LETTER_DIRECTORY}`)]
+  const counts = { ...own, ...(dead && { failed: dead.waiting + dead.running + dead.delayed }) }
+  const { waiting, running, delayed, failed, isPaused, pausedAtMs, limits } = { ...(reading?.state ?? empty), ...counts }
   return { path, waiting, running, delayed, failed, isPaused, pausedAtMs, limits }
 }

@@ -1,9 +1,10 @@
 // Searches a subtree for locks, elections, semaphores and shards, or for queues. It only reads, and sets no watches.
 
 import { decodeText, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
-import { childPath, parentPath } from '@tskeeper/protocol'
+import { baseName, childPath, parentPath } from '@tskeeper/protocol'
 import { hexText } from '@tskeeper/protocol/basics'
 import { ENTRIES_DIRECTORY } from '@tskeeper/protocol/layouts'
+import type { QueueMaintenance, QueueSummary } from '@tskeeper/protocol/queues'
 import {
   displayTextOfNodeData,
   isQueuePartName,
@@ -13,6 +14,7 @@ import {
   type RecipeNodeSource,
   RecipeStateReader,
 } from '@tskeeper/protocol/recipe-state'
+import { DelayQueue } from '@tskeeper/recipes'
 import { forEachConcurrently } from '../subtree/tree-walk.ts'
 
 /** The maximum number of holders that a row of the overview names. */
@@ -62,17 +64,26 @@ export async function searchLocks(
 }
 
 /** The sorted paths of the queues at or below `top`. It does not search the nodes that belong to a queue. */
-export async function searchQueues(source: ClientRecipeSource, top: string): Promise<string[]> {
+export async function searchQueues(source: QueueSource, top: string): Promise<string[]> {
   const found: string[] = []
   await walk(source, top, async (path, names) => {
-    const isKnown = (await new RecipeStateReader(source, 0).queue(path, names, 0)) !== null
-    // `RecipeStateReader` recognizes a queue by its job names. Also accept an entries directory that is empty or cannot be listed.
-    const isQueue =
-      isKnown || (names.includes(ENTRIES_DIRECTORY) && !(await source.list(childPath(path, ENTRIES_DIRECTORY)))?.length)
-    if (isQueue) found.push(path)
-    return isQueue ? names.filter((name) => !isQueuePartName(name)) : names
+    if (!(await isQueue(source, path, names))) return names
+    found.push(path)
+    return names.filter((name) => !isQueuePartName(name))
   })
   return found.sort()
+}
+
+/** `names` are the children of `path`. */
+export async function isQueue(source: QueueSource, path: string, names: readonly string[]): Promise<boolean> {
+  if ((await new RecipeStateReader(source, 0).queue(path, names, 0)) !== null) return true
+  // `RecipeStateReader` recognizes a queue by its job names. Also accept an entries directory that is empty or cannot be listed.
+  return names.includes(ENTRIES_DIRECTORY) && !(await source.list(childPath(path, ENTRIES_DIRECTORY)))?.length
+}
+
+/** The recipes' declarations leave out this internal member. */
+export function maintenanceOf(queue: DelayQueue): QueueMaintenance {
+  return (queue as DelayQueue & { readonly maintenance: QueueMaintenance }).maintenance
 }
 
 /**
@@ -120,7 +131,7 @@ async function walk(
 export class ClientRecipeSource implements RecipeNodeSource {
   readonly leftOut: Map<string, SkippedSubtree> = new Map()
   readonly limit: number
-  private readonly client: ZooKeeper
+  protected readonly client: ZooKeeper
 
   constructor(client: ZooKeeper, limit: number) {
     this.client = client
@@ -175,8 +186,35 @@ export class ClientRecipeSource implements RecipeNodeSource {
   /** Does nothing: each read already yields to the event loop while it waits for the server. */
   async pause(): Promise<void> {}
 
-  private denied(path: string, error: unknown): null {
+  protected denied(path: string, error: unknown): null {
     if (!isZooKeeperError(error, 'NO_AUTH')) throw error
     return this.leaveOut(path, 'no permission', null)
+  }
+}
+
+/** Gives only the first jobs of a queue whose servers have an index. They suffice to recognize it, and `summaries` has its counts. */
+export class QueueSource extends ClientRecipeSource {
+  /** By the queue's path. */
+  readonly summaries: Map<string, QueueSummary> = new Map()
+
+  override children(path: string): Promise<readonly string[] | null> {
+    return this.firstJobsOr(path, () => super.children(path))
+  }
+
+  override list(path: string): Promise<readonly string[] | null> {
+    return this.firstJobsOr(path, () => super.list(path))
+  }
+
+  private async firstJobsOr(path: string, list: () => Promise<readonly string[] | null>): Promise<readonly string[] | null> {
+    const queue = parentPath(path)
+    if (baseName(path) !== ENTRIES_DIRECTORY || queue === '/') return await list()
+    try {
+      const summary = await maintenanceOf(new DelayQueue(this.client, queue)).summary()
+      if (!summary?.firstNames.length) return await list()
+      this.summaries.set(queue, summary)
+      return summary.firstNames
+    } catch (error) {
+      return this.denied(path, error)
+    }
   }
 }

@@ -1,5 +1,6 @@
 // Shows a queue with its jobs and commands, and a table of several queues.
 
+import { limitsText } from '@tskeeper/server/internal/offline/limits-text'
 import { type CommandTarget, type JobPageView, type JobView, type QueueState, type RecipeReply, shellQuote } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { Button } from '../layout/button.tsx'
@@ -9,7 +10,7 @@ import { AbsentMembers } from '../members/absent-members.tsx'
 import { type JobListChoice, routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { bytesOfBase64, textOfBytes } from '../text/node-data.ts'
-import { bytesText, countText, durationText, exactDurationText, timeText } from '../text/quantities.ts'
+import { bytesText, countText, durationText, timeText } from '../text/quantities.ts'
 import { ago, Head, HIDDEN, knownCount, NodeLink, Session, useAddresses } from './recipe-parts.tsx'
 
 const PAYLOAD_CHARACTERS_MAX = 200
@@ -260,9 +261,4 @@ export function QueueTable({ queues, connectOptions }: CommandTarget & { readonl
 
 function queueCommand(path: string, options: string, connectOptions: string): string {
   return `tskeeper queue ${shellQuote(path)} ${options} ${connectOptions}`
-}
-
-function limitsText({ runningMax, rate }: NonNullable<QueueState['limits']>): string {
-  const parts = [runningMax && `${runningMax} running`, rate && `${rate.count} per ${exactDurationText(rate.windowMs)}`]
-  return parts.filter((part) => part !== null).join(', ')
 }

@@ -15,3 +15,9 @@ export const entryNameBeforeFailure: typeof layouts.nameBeforeFailure = layouts.
 export const parseEntryName: typeof layouts.parseEntryName = layouts.parseEntryName
 export const postponedEntryName: typeof layouts.postponedName = layouts.postponedName
 export const retryEntryName: typeof layouts.retryName = layouts.retryName
+
+/** The name that a failed job gets back in its own queue. Null if it has not failed. */
+export function requeuedEntryName(failed: EntryName): string | null {
+  const firstName = entryNameBeforeFailure(failed)
+  return firstName === null ? null : retryEntryName({ firstName, attempts: 0, retryAtMs: 0 }, 0, 0)
+}

@@ -77,6 +77,7 @@ export class EntryQueue<T = NoCodec> {
   readonly pause: QueuePause
   readonly limits: QueueLimiter
   readonly extension: QueueExtension
+  readonly jobs: JobQueue
   /** Whether the rank of an entry is the time from which it may be taken. */
   readonly isRankTime: boolean
   readonly #attemptsMax: number
@@ -84,7 +85,6 @@ export class EntryQueue<T = NoCodec> {
   readonly #codec: Codec<T> | undefined
   readonly #claimer: EntryClaimer
   readonly #taker: EntryTaker
-  readonly #jobs: JobQueue
 
   constructor(zk: ZooKeeper, path: string, options: QueueOptions<T>, isRankTime = false) {
     this.path = validateRecipePath(path)
@@ -94,7 +94,7 @@ export class EntryQueue<T = NoCodec> {
     this.extension = new QueueExtension(zk, path)
     this.#attemptsMax = options.attemptsMax ?? Number.POSITIVE_INFINITY
     this.#acl = aclFromOptions(options)
-    this.#jobs = { zk, path: this.path, acl: this.#acl, extension: this.extension, hasClaimsDirectory: true }
+    this.jobs = { zk, path: this.path, acl: this.#acl, extension: this.extension, hasClaimsDirectory: true }
     this.#codec = options.codec
     this.pause = new QueuePause(zk, path, this.#acl)
     this.limits = new QueueLimiter(zk, path, this.#acl)
@@ -136,13 +136,13 @@ export class EntryQueue<T = NoCodec> {
 
   cancel(jobs: JobSelector, options: WaitOptions | undefined): Promise<boolean> {
     return withRecipeTimeout(this.zk, `cancelling a job of ${this.path}`, options, (signal) =>
-      cancelJobs(this.#jobs, jobs, signal),
+      cancelJobs(this.jobs, jobs, signal),
     )
   }
 
   runNow(job: string | null, options: WaitOptions | undefined): Promise<boolean> {
     return withRecipeTimeout(this.zk, `ending the delay of a job of ${this.path}`, options, (signal) =>
-      endDelay(this.#jobs, job, (entry) => this.dueMs(entry), signal),
+      endDelay(this.jobs, job, (entry) => this.dueMs(entry), signal),
     )
   }
 

@@ -26,6 +26,7 @@ import {
   type TypedFailedJob,
 } from './inspect/job-inspection.ts'
 import { type JobListOptions, type JobState, type ListedJob, listJobs } from './inspect/job-listing.ts'
+import { maintenanceOf } from './inspect/maintenance.ts'
 import type { QueueLimits } from './queue-limits.ts'
 import { QUEUE_OPTION_HINTS } from './take/attempts.ts'
 import { CONSUMER_OPTIONS_RULE, type JobHandler, type ProcessOptions } from './take/consumer.ts'
@@ -177,6 +178,11 @@ abstract class Queue<T> implements TakeSide {
     const [options = {}] = checkRecipeArguments(name, { options: OPTIONS }, given)
     this.#entries = new EntryQueue(zk, path, options, isRankTime)
     this.path = path
+  }
+
+  /** @internal For `tskeeper queue`. */
+  get maintenance(): checks.queues.QueueMaintenance {
+    return maintenanceOf(this.#entries)
   }
 
   /** The dead-letter queue at `<path>/failed`. It holds the entries that exceeded `attemptsMax` or on which `fail` was called. */

@@ -37,6 +37,15 @@ export interface JobQueue extends QueueLocation {
   hasClaimsDirectory: boolean
 }
 
+/** An entry to delete, and the operations that go with that, such as the create of its successor. */
+export interface Removal {
+  readonly name: string
+  readonly version?: number
+  readonly more: readonly TransactionOperation[]
+  /** The size of the data and the ACLs in `more`. */
+  readonly byteCount?: number
+}
+
 export async function cancelJobs(queue: JobQueue, jobs: JobSelector, signal: AbortSignal): Promise<boolean> {
   if (jobs === null) return false
   const wanted = await selectEntries(queue, jobs, signal)
@@ -46,7 +55,7 @@ export async function cancelJobs(queue: JobQueue, jobs: JobSelector, signal: Abo
   return await WriteOutcomeTracker.reported(entriesOf(queue), async (changes) => {
     for (let entries = wanted; ; entries = await findAgain()) {
       const outcomes = []
-      for (const { name } of entries) outcomes.push(await replace(queue, name, null, changes, signal))
+      for (const { name } of entries) outcomes.push(await removeUnclaimed(queue, [{ name, more: [] }], changes, signal))
       // Search again for a missing entry, which may have been renamed. If the delete's reply was lost, count it as cancelled.
       if (!outcomes.includes('missing')) return changes.count > 0 && !outcomes.includes('claimed')
     }
@@ -69,7 +78,8 @@ export async function endDelay(
       // In a delay queue, the rank is a due time, too.
       const firstName = dueMsOf({ ...entry, retryAtMs: 0 }) > nowMs ? layouts.withRank(entry.firstName, nowMs) : entry.firstName
       const successor = await copyOf(queue, entry, firstName, nowMs, signal)
-      const outcome = successor === null ? 'missing' : await replace(queue, entry.name, successor, changes, signal)
+      const outcome =
+        successor === null ? 'missing' : await removeUnclaimed(queue, [{ name: entry.name, more: [successor] }], changes, signal)
       // Do not search again after a lost reply: the job may have had its attempt since, and must keep its new delay.
       if (outcome !== 'missing' || changes.count > 0) return changes.count > 0
     }
@@ -156,11 +166,10 @@ async function copyOf(
   }
 }
 
-/** Deletes an unclaimed entry, and creates its successor if it has one. */
-async function replace(
+/** Deletes entries in one transaction, unless one of them is claimed or missing. */
+export async function removeUnclaimed(
   queue: JobQueue,
-  name: string,
-  successor: TransactionOperation | null,
+  removals: readonly Removal[],
   changes: WriteOutcomeTracker,
   signal: AbortSignal,
 ): Promise<'deleted' | 'claimed' | 'missing'> {
@@ -171,27 +180,29 @@ async function replace(
     ...inner,
     { type: 'delete', path: node },
   ]
-  // Create and delete the claim node twice. If it were done once, idle consumers would mistake a cancel plus a put for a finished job:
-  // see `EntryProbe`.
-  const claiming = [...within(`${claims}/${name}`), ...within(`${claims}/${name}`)]
+  // Create and delete one claim node twice. Otherwise idle consumers would mistake a cancel plus a put for a finished job: see
+  // `EntryProbe`.
+  const claiming = [...removals, ...removals.slice(0, 1)].flatMap(({ name }) => within(`${claims}/${name}`))
+  const rest = removals.flatMap(({ more }) => more)
   for (;;) {
     const operations: TransactionOperation[] = [
-      { type: 'delete', path: `${entriesOf(queue)}/${name}` },
+      ...removals.map(({ name, version = -1 }) => ({ type: 'delete', path: `${entriesOf(queue)}/${name}`, version }) as const),
       // A missing directory exists only during the transaction, so it needs no quota of its own, and its ACL does not matter.
-      ...(queue.hasClaimsDirectory ? claiming : within(claims, claiming)),
-      ...(successor === null ? [] : [successor]),
+      ...(queue.hasClaimsDirectory ? claiming : within(claims)),
+      ...rest,
     ]
     const commit = (): Promise<unknown> =>
       changes.track(expectingErrors(() => zk.multi(operations, { retry: retries.none, signal })))
     try {
-      const action = successor === null ? 'cancel a job' : 'move an entry'
+      const action = rest.length === 0 ? 'cancel a job' : 'move an entry'
       await withFreedQuota(zk, path, action, signal, () => retryAcrossSessions(zk, signal, commit))
       return 'deleted'
     } catch (error) {
       if (!(error instanceof TransactionError)) throw error
       const isAtDirectory: boolean = operations[error.failedIndex]?.path === claims
-      if (error.code === 'NO_NODE' && error.failedIndex === 0) return 'missing'
+      if (error.code === 'NO_NODE' && error.failedIndex < removals.length) return 'missing'
       if (error.code === 'NODE_EXISTS' && !isAtDirectory) return 'claimed'
+      if (error.failedIndex >= operations.length - rest.length) throw error
       // A client that may not delete the directory leaves it behind.
       if (error.code === 'NO_AUTH' && isAtDirectory) await ensureDirectory(zk, claims, acl, signal)
       else if (error.code !== 'NO_NODE' && error.code !== 'NODE_EXISTS') throw error

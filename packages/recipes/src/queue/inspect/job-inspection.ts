@@ -134,11 +134,11 @@ async function readJobs<T>(
   names: readonly EntryName[],
   signal: AbortSignal,
 ): Promise<FailedJobOf<T>[]> {
-  const jobs = await unlessAborted(signal, Promise.all(names.map((name) => readJob(failed, name))))
+  const jobs = await unlessAborted(signal, Promise.all(names.map((name) => readFailedJob(failed, name))))
   return jobs.filter((job) => job !== null).map((job) => ({ ...job, decode: () => queue.decode(job.data) }))
 }
 
-async function readJob(failed: EntryQueue, name: EntryName): Promise<FailedJob | null> {
+export async function readFailedJob(failed: EntryQueue, name: EntryName): Promise<FailedJob | null> {
   const { zk } = failed
   const path = childPath(`${failed.path}/${layouts.ENTRIES_DIRECTORY}`, name.name)
   const node = await readNode(zk, path, null)

@@ -53,7 +53,7 @@ export interface JobWorker {
 /** How many payloads a listing reads at a time. */
 const PAGE = 32
 /** How many names a member is asked for at a time. */
-const NAMES_PAGE = 512
+export const NAMES_PAGE = 512
 
 /**
  * Returns a job's id, which `tskeeper queue` and the console show. Unlike the path, it stays the same from `put` through retries to
@@ -104,6 +104,7 @@ export async function* pagesOf<T>(
   state: checks.queues.JobQuery<'page'>['state'],
   first: string | null,
   step: Steps,
+  size: number = PAGE,
 ): AsyncGenerator<EntryName[]> {
   const query = { kind: 'page', state, nowMs: zk.runtime.clock.nowMs(), isRankTime, count: NAMES_PAGE } as const
   let after = first
@@ -113,7 +114,7 @@ export async function* pagesOf<T>(
       extension.ask({ ...query, after, zxid }, signal),
     )
     const entries = page.names.flatMap((name) => parseEntryName(name) ?? [])
-    for (let start = 0; start < entries.length; start += PAGE) yield entries.slice(start, start + PAGE)
+    for (let start = 0; start < entries.length; start += size) yield entries.slice(start, start + size)
     ;({ next: after, zxid } = page)
   } while (after !== null)
 }

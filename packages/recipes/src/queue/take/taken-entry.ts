@@ -34,11 +34,11 @@ import { untilDoneOrSessionMayHaveExpired } from '../../session/session-monitor.
 import { markMaybeApplied, WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
 import {
   type EntryName,
-  entryNameBeforeFailure,
   entryNamePrefix,
   isRepeatedRetry,
   postponedEntryName,
   RANK_MAX,
+  requeuedEntryName,
   retryEntryName,
 } from '../entry-name.ts'
 import { type Failure, failureReasonPath, maybeSweepFailureReasons } from '../failure-reasons.ts'
@@ -237,12 +237,11 @@ export class TakenEntry implements AsyncDisposable {
    * if another entry has the same deduplication key by now. Rejects as `acknowledge` does.
    */
   async requeue(options?: WaitOptions): Promise<void> {
-    const firstName = this.failure === null ? null : entryNameBeforeFailure(this.#name)
-    if (firstName === null) {
+    const name = this.failure === null ? null : requeuedEntryName(this.#name)
+    if (name === null) {
       const message = `${this.path} has not failed: requeue is for the entries of queue.failed, and retry for others`
       throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
     }
-    const name = retryEntryName({ firstName, attempts: 0, retryAtMs: 0 }, 0, 0)
     await this.#end('requeuing', options, {
       path: `${parentPathOf(this.#queue.path)}/${layouts.ENTRIES_DIRECTORY}/${name}`,
       mode: 'persistent',

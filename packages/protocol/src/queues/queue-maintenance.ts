@@ -1,0 +1,26 @@
+// What `tskeeper queue` needs of a queue beyond its API. The recipes' declarations leave out internal members, so their type stands here.
+
+import type { JobState } from './job-queries.ts'
+
+export interface QueueMaintenance {
+  /** The counts and the names of the first few jobs. Null unless the servers have an index, so it never lists the queue. */
+  summary(): Promise<QueueSummary | null>
+  /** Deletes the jobs that are waiting or delayed at the start. */
+  cancelAll(progress: JobProgress): Promise<void>
+  /**
+   * Requeues or discards failed jobs by their ids or paths. The word `all` means those that have failed by the start. Returns the words
+   * that name no failed job. Rejects with `BAD_ARGUMENTS`, before any change, if an id to discard belongs to several jobs.
+   */
+  changeFailed(action: 'requeue' | 'discard', words: readonly string[], progress: JobProgress): Promise<string[]>
+}
+
+export type QueueSummary = Readonly<Record<JobState, number>> & { readonly firstNames: readonly string[] }
+
+export interface JobProgress {
+  /** Called before all jobs are changed, with their number. Jobs that come later stay. A rejection cancels the change. */
+  confirm(count: number): Promise<void>
+  /** Gets the id of each changed job, also if the call rejects later. */
+  onChanged(id: string): void
+  /** Gets the id of each failed job that another client has taken. */
+  onTaken?(id: string): void
+}

@@ -1,0 +1,248 @@
+// Empties a queue, and requeues or discards its failed jobs, for `tskeeper queue`. It keeps only one page of names in memory.
+//
+// Many jobs share the transaction with which `cancel` deletes an unclaimed job. If that is refused, each of them goes to `cancel`,
+// `requeue` or `discard`, which know what to do about rivals, renamed jobs and masked ACLs.
+
+import { isZooKeeperError, OPEN_ACL, type TransactionOperation, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { checks, layouts } from '../../client-internals.ts'
+import { createEphemeral } from '../../nodes/create-ephemeral.ts'
+import { ensureDirectory, listDirectory, nodeNameOf, readNode } from '../../nodes/directory.ts'
+import { hasHiddenPasswords, lastingAcl } from '../../nodes/existing-acl.ts'
+import { retryAcrossSessions } from '../../session/retry.ts'
+import { WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
+import { compareEntries, type EntryName, jobIdOf, parseEntryName, requeuedEntryName } from '../entry-name.ts'
+import { EntryQueue } from '../entry-queue.ts'
+import { failureReasonPath } from '../failure-reasons.ts'
+import { settingAcl } from '../queue-setting.ts'
+import { type JobQueue, type Removal, removeUnclaimed } from './cancel-jobs.ts'
+import { readFailedJob } from './job-inspection.ts'
+import { NAMES_PAGE, pagesOf, type Steps, stepsOf } from './job-listing.ts'
+
+/** How many jobs are read at once to be requeued. Each can have a megabyte of data. */
+const COPIED_JOBS = 128
+/** How many jobs are changed at once, each in a transaction of its own. */
+const SINGLE_JOBS = 32
+const SUMMARY_NAMES = 32
+/** The size limit of a transaction with several jobs, far below the servers' request size limit. */
+const TRANSACTION_BYTES_MAX = 64 * 1024
+/** An operation's bytes in a transaction, apart from its path, data and ACL. */
+const OPERATION_BYTES = 64
+
+type Progress = checks.queues.JobProgress
+
+export function maintenanceOf<T>(queue: EntryQueue<T>): checks.queues.QueueMaintenance {
+  const step = stepsOf(queue.zk, `maintaining ${queue.path}`, undefined)
+  return {
+    summary: () => step((signal) => summaryOf(queue, signal)),
+    cancelAll: (progress) => cancelAll(queue, step, progress),
+    changeFailed: (action, words, progress) => changeFailed(queue, action, new Set(words), step, progress),
+  }
+}
+
+async function summaryOf<T>(queue: EntryQueue<T>, signal: AbortSignal): Promise<checks.queues.QueueSummary | null> {
+  type Answer<Kind extends 'count' | 'page'> = checks.queues.JobQueries[Kind]['answer']
+  const [{ extension }, clock] = [queue, { nowMs: queue.zk.runtime.clock.nowMs(), isRankTime: queue.isRankTime }]
+  const [counts, page] = await Promise.all([
+    extension.read<Answer<'count'>>({ kind: 'count', ...clock }, signal),
+    extension.read<Answer<'page'>>(
+      { kind: 'page', ...clock, state: 'all', after: null, count: SUMMARY_NAMES, zxid: null },
+      signal,
+    ),
+  ])
+  return counts && page && { waiting: counts.waiting, running: counts.running, delayed: counts.delayed, firstNames: page.names }
+}
+
+async function cancelAll<T>(queue: EntryQueue<T>, step: Steps, progress: Progress): Promise<void> {
+  const { zk, path, extension } = queue
+  // A job that runs during the question was not asked about, so it stays even if it is released.
+  let running: ReadonlySet<string> = new Set()
+  const confirm = async (): Promise<void> => {
+    const query = { kind: 'count', nowMs: 0, isRankTime: false } as const
+    const [claims, { waiting, delayed }] = await step((signal) =>
+      Promise.all([listDirectory(zk, `${path}/${layouts.CLAIMS_DIRECTORY}`, signal), extension.ask(query, signal)]),
+    )
+    running = new Set(claims)
+    if (waiting + delayed > 0) await progress.confirm(waiting + delayed)
+  }
+  for await (const page of afterFirst(pagesOf(queue, 'all', null, step, NAMES_PAGE), confirm)) {
+    const removals = page.flatMap(({ name }) => (running.has(name) ? [] : { name, more: [] }))
+    await forEach(await removeInBatches(queue.jobs, removals, step, progress), async (name) => {
+      if (await queue.cancel(`${entriesOf(queue)}/${name}`, undefined)) progress.onChanged(jobIdOf(name))
+    })
+  }
+}
+
+async function changeFailed<T>(
+  queue: EntryQueue<T>,
+  action: 'requeue' | 'discard',
+  words: Set<string>,
+  step: Steps,
+  progress: Progress,
+): Promise<string[]> {
+  const [[zk, path], isAll] = [queue.failed, words.delete('all')]
+  // With a known ACL, a discard needs only its claim. At a full quota, a pause may have left no space for the protecting node.
+  const acl = action === 'discard' ? await step((signal) => settingAcl(zk, path, OPEN_ACL, signal)) : null
+  const failed = new EntryQueue(zk, path, acl === null ? {} : { acl })
+  let protecting: Promise<void> | undefined
+  const changeOne = async (name: string): Promise<void> => {
+    const job = await readFailedJob(failed, parseEntryName(name) as EntryName)
+    if (job === null) return
+    if (acl === null) await (protecting ??= step((signal) => protectClaimsDirectory(zk, path, signal)))
+    progress[(await job[action]()) ? 'onChanged' : 'onTaken']?.(job.id)
+  }
+  const [named, unknown] = [new Set<string>(), [] as string[]]
+  for (const word of words) {
+    // Requeuing the wrong copy loses nothing, so it takes the first.
+    const name = await step((signal) => findFailed(failed, word, isAll || action === 'requeue', signal))
+    if (name === undefined) unknown.push(word)
+    else named.add(name)
+  }
+  if (!isAll) return await forEach([...named], changeOne).then(() => unknown)
+  const confirm = async (): Promise<void> => progress.confirm(await failed.size(undefined))
+  for await (const page of afterFirst(
+    pagesOf(failed, 'all', null, step, action === 'discard' ? NAMES_PAGE : COPIED_JOBS),
+    confirm,
+  )) {
+    const removals = await step((signal) => removalsOf(failed, page, action === 'requeue' ? entriesOf(queue) : null, signal))
+    const refused = await removeInBatches(
+      failed.jobs,
+      removals.filter((removal) => removal !== null),
+      step,
+      progress,
+    )
+    await forEach([...refused, ...page.flatMap(({ name }, at) => (removals[at] === null ? name : []))], changeOne)
+  }
+  return unknown
+}
+
+/** Runs `task` once the first page has fixed which jobs the iteration yields. */
+async function* afterFirst(pages: AsyncGenerator<EntryName[]>, task: () => Promise<void>): AsyncGenerator<EntryName[]> {
+  const first = await pages.next()
+  if (first.done === true) return
+  await task()
+  yield first.value
+  yield* pages
+}
+
+/** The name of the failed job with this id or path. Copies of a job share its id. */
+async function findFailed(
+  failed: EntryQueue,
+  word: string,
+  takesFirst: boolean,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const [names = []] = await failed.extension.ask({ kind: 'find', by: 'id', texts: [jobIdOf(word)] }, signal)
+  const entries = names.flatMap((name) => parseEntryName(name) ?? []).sort(compareEntries)
+  const paths = entries.map(({ name }) => `${entriesOf(failed)}/${name}`).filter((path) => [path, jobIdOf(path)].includes(word))
+  if (paths.length <= 1 || takesFirst) return paths[0] && nodeNameOf(paths[0])
+  throw new ZooKeeperError('BAD_ARGUMENTS', [`Several failed jobs have the id ${word}:`, ...paths].join('\n  '))
+}
+
+/** For each failed job, what deletes it and its reason, and copies it into `target` if given. Null for a job that needs a claim. */
+async function removalsOf(
+  { zk, path }: EntryQueue,
+  jobs: readonly EntryName[],
+  target: string | null,
+  signal: AbortSignal,
+): Promise<(Removal | null)[]> {
+  const entries = entriesOf({ path })
+  const statOf = (node: string) =>
+    unless(
+      ['NO_AUTH'],
+      retryAcrossSessions(zk, signal, () => zk.exists(node)),
+    )
+  const [reasons, own, hasTarget] = await Promise.all([
+    statOf(`${path}/reasons`),
+    statOf(entries),
+    target === null || ensureDirectoryLike(zk, target, entries, signal),
+  ])
+  const reasonCount = reasons?.numChildren ?? 0
+  const removalOf = async (job: EntryName): Promise<Removal | null> => {
+    const [{ name }, node, reason] = [job, `${entries}/${job.name}`, failureReasonPath(path, job)]
+    if (reason === null || !hasTarget) return null
+    // Usually all jobs have a reason, or none. A wrong guess only fails the batch.
+    const hasReason = reasonCount > 0 && (reasonCount >= (own?.numChildren ?? 0) || (await statOf(reason)) !== null)
+    const more: TransactionOperation[] = hasReason ? [{ type: 'delete', path: reason }] : []
+    if (target === null) return { name, more }
+    const reading = Promise.all([readNode(zk, node, signal), retryAcrossSessions(zk, signal, () => lastingAcl(zk, node))])
+    const [value, acl] = (await unless(['NO_NODE', 'NO_AUTH'], reading)) ?? [null, []]
+    if (value === null || hasHiddenPasswords(acl)) return null
+    more.push({ type: 'create', path: `${target}/${requeuedEntryName(job)}`, data: value.isNull ? null : value.data, acl })
+    return { name, version: value.stat.version, more, byteCount: value.data.length + JSON.stringify(acl).length }
+  }
+  return await Promise.all(jobs.map(removalOf))
+}
+
+/** Returns the names of the jobs whose transaction was refused. */
+async function removeInBatches(
+  queue: JobQueue,
+  removals: readonly Removal[],
+  step: Steps,
+  progress: Progress,
+): Promise<string[]> {
+  const [{ zk }, entries] = [queue, entriesOf(queue)]
+  const [batches, refused] = [[] as Removal[][], [] as string[]]
+  let byteCount = Number.POSITIVE_INFINITY
+  for (const removal of removals) {
+    const pathBytes = new TextEncoder().encode(`${zk.chroot}${entries}/${removal.name}`).length
+    const own = (3 + removal.more.length) * (OPERATION_BYTES + pathBytes) + (removal.byteCount ?? 0)
+    if ((byteCount += own) > TRANSACTION_BYTES_MAX) [batches[batches.length], byteCount] = [[], own]
+    batches.at(-1)?.push(removal)
+  }
+  const commit = async (batch: Removal[], changes: WriteOutcomeTracker, signal: AbortSignal): Promise<void> => {
+    const outcome = await removeUnclaimed(queue, batch, changes, signal).catch((error: unknown) =>
+      isZooKeeperError(error) && !error.mayHaveBeenApplied && !signal.aborted ? null : Promise.reject(error),
+    )
+    // After a lost reply, a job that is gone counts as changed.
+    const isGone = async (name: string): Promise<boolean> =>
+      changes.count > 0 && (await retryAcrossSessions(zk, signal, () => zk.exists(`${entries}/${name}`))) === null
+    await forEach(batch, async ({ name }) =>
+      outcome === 'deleted' || (await isGone(name)) ? progress.onChanged(jobIdOf(name)) : refused.push(name),
+    )
+  }
+  await forEach(batches, (batch) => step((signal) => commit(batch, new WriteOutcomeTracker(), signal)))
+  return refused
+}
+
+/** Awaits all running calls before it throws, so that every job that has changed is reported. */
+async function forEach<T>(items: readonly T[], change: (item: T) => Promise<unknown>): Promise<void> {
+  for (let start = 0; start < items.length; start += SINGLE_JOBS)
+    for (const outcome of await Promise.allSettled(items.slice(start, start + SINGLE_JOBS).map(change)))
+      if (outcome.status === 'rejected') throw outcome.reason
+}
+
+/** The servers delete the directory of an empty queue. Creates it with the ACL of `model`, and returns whether it exists. */
+async function ensureDirectoryLike(zk: ZooKeeper, path: string, model: string, signal: AbortSignal): Promise<boolean> {
+  const ensure = async (): Promise<boolean> => {
+    if ((await retryAcrossSessions(zk, signal, () => zk.exists(path))) !== null) return true
+    const acl = await settingAcl(zk, model, OPEN_ACL, signal)
+    if (acl !== null) await ensureDirectory(zk, path, acl, signal)
+    return acl !== null
+  }
+  return (await unless(['NO_AUTH', 'QUOTA_EXCEEDED'], ensure())) === true
+}
+
+/**
+ * Creates `<queue>/taken` with the queue's ACL, and adds an ephemeral child so that it is not deleted before the session ends. Moving a job
+ * first creates a claim node there, which would otherwise create the directory with the open ACL.
+ */
+async function protectClaimsDirectory(zk: ZooKeeper, queue: string, signal: AbortSignal): Promise<void> {
+  const claims = `${queue}/${layouts.CLAIMS_DIRECTORY}`
+  const marker = `${claims}/_tskeeper_command_0x${BigInt.asUintN(64, zk.sessionId).toString(16)}`
+  const [acl, stat] = await Promise.all([settingAcl(zk, queue, OPEN_ACL, signal), zk.exists(claims)])
+  await createEphemeral(zk, { path: marker, data: '', acl: acl ?? OPEN_ACL }, signal)
+  // If masked password hashes prevented copying the queue's ACL and the new directory ended up open to everyone, delete it and fail.
+  if (stat !== null || acl !== null || !checks.isOpenAcl((await zk.getAcl(claims)).acl)) return
+  // A worker may have put its claim there meanwhile, which must stay.
+  await zk.delete(marker)
+  await unless(['NOT_EMPTY', 'NO_NODE'], zk.delete(claims))
+  throw new ZooKeeperError('NO_AUTH', `the ACL of ${queue} is masked`, { path: queue })
+}
+
+function unless<T>(codes: readonly ZooKeeperError['code'][], result: Promise<T>): Promise<T | null> {
+  return result.catch((error: unknown) => (isZooKeeperError(error) && codes.includes(error.code) ? null : Promise.reject(error)))
+}
+
+function entriesOf({ path }: { readonly path: string }): string {
+  return `${path}/${layouts.ENTRIES_DIRECTORY}`
+}

@@ -1,0 +1,10 @@
+// Formats a queue's limits for the command line and the console. This module also runs in the browser.
+
+import type { QueueLimits } from '@tskeeper/protocol/layouts'
+import { exactDurationText } from './time-format.ts'
+
+/** Such as `5 running, 100 per 1 min`. Empty without limits. */
+export function limitsText({ runningMax, rate }: QueueLimits): string {
+  const parts = [runningMax && `${runningMax} running`, rate && `${rate.count} per ${exactDurationText(rate.windowMs)}`]
+  return parts.filter((part) => part !== null).join(', ')
+}
