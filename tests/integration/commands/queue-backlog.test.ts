@@ -157,3 +157,11 @@ test.each(['loseReplyTo', 'loseRequest'] as const)('--empty counts each job once
   await lost
   expect(await queue.size()).toBe(1)
 })
+
+test('--empty leaves later jobs if its client moves to a member without an index', async () => {
+  const { queue, run, put } = await start()
+  await put(JOBS)
+  onNextClient((client) => duringQuestion(() => put(5).then(() => withQueueFallback(client))))
+  expect((await run(`${QUEUE} --empty`)).out).toContain(` ${JOBS} jobs cancelled\n`)
+  expect(await queue.size()).toBe(5)
+})

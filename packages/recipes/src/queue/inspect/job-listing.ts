@@ -4,6 +4,7 @@ import { decodeText, isZooKeeperError, type NodeValue, type ZooKeeper, ZooKeeper
 import { checks, layouts } from '../../client-internals.ts'
 import { nodeNameOf, readNode } from '../../nodes/directory.ts'
 import { withRecipeTimeout } from '../../session/cancellation.ts'
+import { retryAcrossSessions } from '../../session/retry.ts'
 import { type EntryName, isDelayed, parseEntryName } from '../entry-name.ts'
 import type { EntryQueue, Job } from '../entry-queue.ts'
 
@@ -100,7 +101,7 @@ export function stepsOf(zk: ZooKeeper, what: string, signal: AbortSignal | undef
 
 /** The entries in a state, a few at a time. It leaves out those that are put after its start, so it ends however fast they come. */
 export async function* pagesOf<T>(
-  { zk, extension, isRankTime }: EntryQueue<T>,
+  { zk, path, extension, isRankTime }: EntryQueue<T>,
   state: checks.queues.JobQuery<'page'>['state'],
   first: string | null,
   step: Steps,
@@ -114,9 +115,30 @@ export async function* pagesOf<T>(
       extension.ask({ ...query, after, zxid }, signal),
     )
     const entries = page.names.flatMap((name) => parseEntryName(name) ?? [])
-    for (let start = 0; start < entries.length; start += size) yield entries.slice(start, start + size)
+    // The client may have moved to a member without an index, whose listing also shows the later entries.
+    const zxidMax = page.zxid === null ? zxid : null
+    for (let start = 0; start < entries.length; start += size) {
+      const part = entries.slice(start, start + size)
+      yield zxidMax === null ? part : await step((signal) => createdUntil(zk, path, part, zxidMax, signal))
+    }
     ;({ next: after, zxid } = page)
   } while (after !== null)
+}
+
+/** Also leaves out the entries whose ACL hides when they were created. */
+async function createdUntil(
+  zk: ZooKeeper,
+  queue: string,
+  entries: EntryName[],
+  zxid: number,
+  signal: AbortSignal,
+): Promise<EntryName[]> {
+  const statOf = ({ name }: EntryName) =>
+    retryAcrossSessions(zk, signal, () => zk.exists(`${queue}/${layouts.ENTRIES_DIRECTORY}/${name}`)).catch((error: unknown) =>
+      isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error),
+    )
+  const stats = await Promise.all(entries.map(statOf))
+  return entries.filter((_, at) => (stats[at]?.czxid ?? Number.POSITIVE_INFINITY) <= zxid)
 }
 
 export function jobStateOf(isClaimed: boolean, dueMs: number, nowMs: number): JobState {
