@@ -165,3 +165,11 @@ test('--empty leaves later jobs if its client moves to a member without an index
   expect((await run(`${QUEUE} --empty`)).out).toContain(` ${JOBS} jobs cancelled\n`)
   expect(await queue.size()).toBe(5)
 })
+
+test('a reason without a job does not make the overview list many failed jobs', async () => {
+  const { zk, run } = await start()
+  await addFailedJobs(zk)
+  await zk.create(`${QUEUE}/failed/reasons/entry-100-0000000000`)
+  const listings = spyOnListings()
+  expect([(await run(QUEUE)).code, listings()]).toEqual([0, []])
+})

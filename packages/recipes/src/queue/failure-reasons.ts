@@ -16,6 +16,8 @@ export interface Failure {
 
 /** On average, orphaned reasons are swept at most once per this many failures, because a sweep lists all failed entries. */
 const FAILURES_PER_SWEEP = 16
+/** With more failed entries, the listing is worth its cost only if the orphans outnumber them. */
+const SWEPT_ENTRIES_MAX = 1000
 
 /** The path of the node that stores an entry's failure reason. Null unless the entry has failed and `queuePath` is a dead-letter queue. */
 export function failureReasonPath(queuePath: string, entry: EntryName): string | null {
@@ -44,7 +46,7 @@ export async function sweepFailureReasons(zk: ZooKeeper, failedPath: string): Pr
   try {
     const count = async (name: string): Promise<number> => (await zk.exists(`${failedPath}/${name}`))?.numChildren ?? 0
     const [reasonCount, entryCount] = await Promise.all([count('reasons'), count(layouts.ENTRIES_DIRECTORY)])
-    if (reasonCount <= entryCount) return
+    if (reasonCount <= (entryCount > SWEPT_ENTRIES_MAX ? 2 * entryCount : entryCount)) return
     // A reason is created together with its entry. So the entries must be listed second.
     const reasons = await listDirectory(zk, `${failedPath}/reasons`, null)
     const entries = (await listDirectory(zk, `${failedPath}/${layouts.ENTRIES_DIRECTORY}`, null)).flatMap(
