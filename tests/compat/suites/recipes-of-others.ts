@@ -24,6 +24,7 @@ import {
 } from '@tskeeper/recipes'
 import { SHORT_LIVED_JAVA_FLAGS } from '../../support/java-flags.ts'
 import { assertVerified } from '../../support/verify.ts'
+import { until } from '../../support/waiting.ts'
 import { fetchCurator } from '../apache-release.ts'
 import { startCompatServer } from '../compat-server.ts'
 import { Partner } from '../partner.ts'
@@ -158,6 +159,7 @@ async function playKazoo(context: SuiteContext, zk: ZooKeeper, address: string):
   })
   await playBarriers(context, zk, partner, 'kazoo')
   await runCase(context, "our queue shares entries with kazoo's LockingQueue", () => shareQueue(zk, partner))
+  await runCase(context, "our workers and kazoo's LockingQueue run each job once", () => raceForJobs(zk, partner))
 }
 
 async function shareQueue(zk: ZooKeeper, partner: Partner): Promise<void> {
@@ -172,6 +174,42 @@ async function shareQueue(zk: ZooKeeper, partner: Partner): Promise<void> {
   checkEqual(await queue.poll(), null, 'our poll while kazoo holds the entry')
   checkEqual(await partner.ask('consume', 'queue', '/queue'), true, 'kazoo consumes the entry')
   checkEqual(await queue.size(), 0, 'the remaining entries')
+}
+
+async function raceForJobs(zk: ZooKeeper, partner: Partner): Promise<void> {
+  const [path, shutdown] = ['/raced-queue', new AbortController()]
+  // kazoo fails if the server deletes one of these as an empty container.
+  for (const name of ['entries', 'taken']) await zk.create(`${path}/${name}`, '', { withParents: true })
+  const [queue, ran] = [new PriorityQueue(zk, path), [] as string[]]
+  const jobs = Array.from({ length: 300 }, (_, index) => `job ${index}`)
+  await Promise.all(jobs.map((job) => queue.put(job, { priority: 1 })))
+  // Our workers hold their first jobs until kazoo has had some, so that both sides take part whatever their speed.
+  const [oursBegan, theirsBegan] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const handle = async (data: Uint8Array): Promise<void> => {
+    ran.push(decodeText(data))
+    oursBegan.resolve()
+    await theirsBegan.promise
+    await zk.sync(path)
+  }
+  const workers = Promise.all([1, 2].map(() => queue.process(handle, { concurrency: 2, signal: shutdown.signal })))
+  try {
+    await Promise.race([oursBegan.promise, workers])
+    for (let theirCount = 0; (await queue.size()) > 0;) {
+      const job = await partner.ask('get', 'queue', path)
+      if (job === null) continue
+      ran.push(String(job))
+      checkEqual(await partner.ask('consume', 'queue', path), true, 'kazoo consumes its job')
+      if (++theirCount === 5) theirsBegan.resolve()
+    }
+    // The idle workers wake for a job from kazoo.
+    await partner.ask('put', 'queue', path)
+    await until(() => ran.includes('kazoo'))
+  } finally {
+    theirsBegan.resolve()
+    shutdown.abort()
+    await workers
+  }
+  checkEqual(ran.toSorted(), [...jobs, 'kazoo'].sort(), 'the jobs that ran')
 }
 
 /** Barriers have no holder. A closed barrier stops all clients, and clients enter and leave a double barrier together. */

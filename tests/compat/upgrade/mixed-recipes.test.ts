@@ -1,7 +1,8 @@
 // Programs of today's release share the paths of recipes with those of the previous release.
 
 import { silentLogger, type ZooKeeper } from '@tskeeper/client'
-import { expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { ProcessEnsemble } from '../../support/process-ensemble.ts'
 import { removeServerDirectory, startServer } from '../../support/server-process.ts'
 import { seededDraws } from '../../support/test-seed.ts'
 import { until } from '../../support/waiting.ts'
@@ -86,6 +87,145 @@ test.each(FIRST)('the limits and claims in a queue of %s count for the other', a
   await job.acknowledge()
   // No job runs now, so only the rate holds the third one back.
   expect([await queue.poll(), await shared.poll()]).toEqual([null, null])
+})
+
+describe.each([
+  { leader: 'today', follower: 'today' },
+  { leader: 'previous', follower: 'previous' },
+  { leader: 'today', follower: 'previous' },
+  { leader: 'previous', follower: 'today' },
+] as const)('one queue for both releases, with the leader of $leader and a follower of $follower', ({ leader, follower }) => {
+  const JOBS = 200
+  const numbers = Array.from({ length: JOBS }, (_, index) => index)
+  let ensemble: ProcessEnsemble
+  /** A client of each release on each member. */
+  const sides: Side[] = []
+
+  beforeAll(async () => {
+    const checkouts = { previous: previousCheckout(), today: REPOSITORY }
+    // Two of three members are a quorum only together, and elect the higher id.
+    ensemble = await ProcessEnsemble.plan([{ target: 'ours' }, { target: 'ours' }, { target: 'ours' }], {
+      config: { tickTime: 2000, forceSync: 'no' },
+      checkout: (id) => checkouts[id === 3 ? leader : follower],
+    })
+    await Promise.all([ensemble.launch(3), ensemble.launch(2)])
+    expect(await ensemble.whenServing()).toBe(3)
+    for (const id of [2, 3])
+      for (const libraries of Object.values(checkouts).map(librariesOf))
+        sides.push({
+          ...libraries,
+          zk: await libraries.connect(`127.0.0.1:${ensemble.portsOf(id).client}`, { logger: silentLogger }),
+        })
+  })
+
+  afterAll(async () => {
+    await Promise.all(sides.map(({ zk }) => zk.close()))
+    await ensemble[Symbol.asyncDispose]()
+  })
+
+  const queuesAt = (path: string) => sides.map(({ zk, FifoQueue }) => new FifoQueue(zk, path))
+
+  /** Runs a worker on each side until `body` ends. `handle` gets the job's text and the side's index. */
+  async function withWorkers(path: string, handle: (job: string, side: number) => unknown, body: () => Promise<unknown>) {
+    const shutdown = new AbortController()
+    const options = { concurrency: 4, signal: shutdown.signal }
+    const workers = Promise.all(
+      queuesAt(path).map((queue, side) =>
+        queue.process(async (data) => void (await handle(Buffer.from(data).toString(), side)), options),
+      ),
+    )
+    await Promise.race([workers, body()]).finally(() => shutdown.abort())
+    await workers
+  }
+
+  /** A member may lag behind the one that has answered a write. */
+  const untilEmpty = (path: string) =>
+    until(async () => {
+      const [{ zk, FifoQueue }] = sides as [Side]
+      await zk.sync(path)
+      return (await new FifoQueue(zk, path).size()) === 0
+    })
+
+  test('all workers get jobs, and each job runs once', async () => {
+    const [queues, ran, busy] = [queuesAt('/all'), [] as number[], new Set<number>()]
+    const allBusy = Promise.withResolvers<void>()
+    const handle = async (job: string, side: number): Promise<void> => {
+      ran.push(Number(job))
+      if (busy.add(side).size === sides.length) allBusy.resolve()
+      await allBusy.promise
+    }
+    await withWorkers('/all', handle, async () => {
+      await Promise.all(numbers.map((number) => queues[number % queues.length]?.put(`${number}`)))
+      await untilEmpty('/all')
+    })
+    expect(ran.toSorted((left, right) => left - right)).toEqual(numbers)
+  })
+
+  test('producers that race add one job for each key', async () => {
+    const queues = queuesAt('/keys')
+    for (let start = 0; start < JOBS; start += 5) {
+      const keys = numbers.slice(start, start + 5).map(String)
+      const [first, ...others] = await Promise.all(
+        queues.map((queue) => Promise.all(keys.map((key) => queue.put(key, { deduplicationKey: key })))),
+      )
+      expect(others).toEqual(others.map(() => first))
+    }
+    expect(await sides.at(-1)?.zk.children('/keys/entries')).toHaveLength(JOBS)
+  })
+
+  test('while workers free the keys, no key has two jobs, and each added job runs once', async () => {
+    const [paths, ran, doubled] = [new Set<string | null>(), [] as string[], [] as string[]]
+    const handle = async (job: string, side: number): Promise<void> => {
+      ran.push(job)
+      const keys = ((await sides[side]?.zk.children('/reused/entries')) ?? []).map((name) => name.split('=')[1] ?? '')
+      doubled.push(...keys.filter((key, at) => keys.indexOf(key) !== at))
+    }
+    await withWorkers('/reused', handle, async () => {
+      const produce = async (queue: ReturnType<typeof queuesAt>[number], side: number): Promise<void> => {
+        for (const number of numbers.slice(0, 50))
+          paths.add(await queue.put(`${side} ${number}`, { deduplicationKey: `${number % 3}` }))
+      }
+      await Promise.all(queuesAt('/reused').map(produce))
+      await untilEmpty('/reused')
+    })
+    expect([doubled, ran.length, new Set(ran).size]).toEqual([[], paths.size, paths.size])
+  })
+
+  test('runningMax holds for all workers together', async () => {
+    const queues = queuesAt('/limited')
+    await queues[0]?.setLimits({ runningMax: sides.length })
+    await Promise.all(numbers.map((number) => queues[0]?.put(`${number}`)))
+    await Promise.all(sides.map(({ zk }) => zk.sync('/limited')))
+    const held = await Promise.all(queues.map((queue) => queue.take()))
+    expect(await Promise.all(queues.map((queue) => queue.poll()))).toEqual(queues.map(() => null))
+    for (const entry of held) await entry.release()
+    const [ran, claimCounts] = [[] as number[], [] as number[]]
+    const handle = async (job: string, side: number): Promise<void> => {
+      ran.push(Number(job))
+      claimCounts.push((await sides[side]?.zk.exists('/limited/taken'))?.numChildren ?? 0)
+    }
+    await withWorkers('/limited', handle, () => untilEmpty('/limited'))
+    expect(ran.toSorted((left, right) => left - right)).toEqual(numbers)
+    expect(Math.max(...claimCounts)).toBeLessThanOrEqual(sides.length)
+  })
+
+  test('a rate holds for all workers together', async () => {
+    const [queues, count] = [queuesAt('/rated'), 50]
+    await queues[0]?.setLimits({ rate: { count, windowMs: 3_600_000 } })
+    await Promise.all(numbers.map((number) => queues[0]?.put(`${number}`)))
+    await Promise.all(sides.map(({ zk }) => zk.sync('/rated')))
+    for (const queue of queues) await (await queue.take()).acknowledge()
+    let startedCount = queues.length
+    await withWorkers(
+      '/rated',
+      () => startedCount++,
+      () => until(() => startedCount >= count),
+    )
+    expect([startedCount, ...(await Promise.all(queues.map((queue) => queue.poll())))]).toEqual([
+      count,
+      ...queues.map(() => null),
+    ])
+  })
 })
 
 test.each(FIRST)('the other continues a counter, a configuration and a barrier of %s', async (first) => {
