@@ -197,7 +197,7 @@ async function raceForJobs(zk: ZooKeeper, partner: Partner): Promise<void> {
     for (let theirCount = 0; (await queue.size()) > 0;) {
       const job = await partner.ask('get', 'queue', path)
       if (job === null) continue
-      ran.push(String(job))
+      ran.push(job as string)
       checkEqual(await partner.ask('consume', 'queue', path), true, 'kazoo consumes its job')
       if (++theirCount === 5) theirsBegan.resolve()
     }

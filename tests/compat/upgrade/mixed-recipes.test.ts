@@ -155,7 +155,7 @@ describe.each([
       await allBusy.promise
     }
     await withWorkers('/all', handle, async () => {
-      await Promise.all(numbers.map((number) => queues[number % queues.length]?.put(`${number}`)))
+      await Promise.all(numbers.map(async (number) => queues[number % queues.length]?.put(`${number}`)))
       await untilEmpty('/all')
     })
     expect(ran.toSorted((left, right) => left - right)).toEqual(numbers)
@@ -194,7 +194,7 @@ describe.each([
   test('runningMax holds for all workers together', async () => {
     const queues = queuesAt('/limited')
     await queues[0]?.setLimits({ runningMax: sides.length })
-    await Promise.all(numbers.map((number) => queues[0]?.put(`${number}`)))
+    await Promise.all(numbers.map(async (number) => queues[0]?.put(`${number}`)))
     await Promise.all(sides.map(({ zk }) => zk.sync('/limited')))
     const held = await Promise.all(queues.map((queue) => queue.take()))
     expect(await Promise.all(queues.map((queue) => queue.poll()))).toEqual(queues.map(() => null))
@@ -212,7 +212,7 @@ describe.each([
   test('a rate holds for all workers together', async () => {
     const [queues, count] = [queuesAt('/rated'), 50]
     await queues[0]?.setLimits({ rate: { count, windowMs: 3_600_000 } })
-    await Promise.all(numbers.map((number) => queues[0]?.put(`${number}`)))
+    await Promise.all(numbers.map(async (number) => queues[0]?.put(`${number}`)))
     await Promise.all(sides.map(({ zk }) => zk.sync('/rated')))
     for (const queue of queues) await (await queue.take()).acknowledge()
     let startedCount = queues.length

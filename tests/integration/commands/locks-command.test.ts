@@ -10,6 +10,7 @@ import { type DisplayedLock, lockOverviewText, waitQueueText } from '../../../pa
 import { runCommand } from '../../../packages/cli/src/run-command.ts'
 import { ConsoleVisitor } from '../../support/console-visitor.ts'
 import { FakeEnvironment } from '../../support/fake-environment.ts'
+import { withQueueFallback } from '../../support/queue-fallback.ts'
 import { TcpProxy } from '../../support/tcp-proxy.ts'
 import { ADMIN } from '../admin-properties.ts'
 import { EnsembleFixture } from '../ensemble-fixture.ts'
@@ -63,7 +64,9 @@ test('locks finds each kind of recipe, leaves out queues and look-alikes, and ch
   const work = vi.fn()
   const running = new Partitioner(zk, '/app/inboxes', ['a'], { id: 'one' }).run(work, { signal: stop.signal })
   await vi.waitFor(() => expect(work).toHaveBeenCalled(), PATIENT)
-  await lineUp(zk, '/app/mails/waiting', () => new FifoQueue(zk, '/app/mails').take())
+  // Workers have nodes like a lock's only with servers that lack the extension for queues.
+  await using worker = withQueueFallback(await connect(`127.0.0.1:${server.port}`))
+  await lineUp(zk, '/app/mails/waiting', () => new FifoQueue(worker, '/app/mails').take())
   await vi.waitFor(async () => expect(await zk.children('/app/mails')).toHaveLength(3), PATIENT)
   await new Lock(zk, '/app/waiting').acquire()
   await zk.create('/app/disk/block-', '', { mode: 'persistent-sequential', withParents: true })

@@ -3,11 +3,14 @@
 import { Readable } from 'node:stream'
 import { connect, type TransactionOperation, ZooKeeper } from '@tskeeper/client'
 import { FifoQueue, jobIdOf } from '@tskeeper/recipes'
+import type { RecipeReply } from '@tskeeper/server/internal/admin/console/api'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { runCommand } from '../../../packages/cli/src/run-command.ts'
+import { ConsoleVisitor } from '../../support/console-visitor.ts'
 import { FakeEnvironment } from '../../support/fake-environment.ts'
 import { withQueueFallback } from '../../support/queue-fallback.ts'
 import { UnreliableProxy } from '../../support/unreliable-proxy.ts'
+import { ADMIN } from '../admin-properties.ts'
 import { ServerFixture } from '../server-fixture.ts'
 
 const JOBS = 1500
@@ -172,4 +175,17 @@ test('a reason without a job does not make the overview list many failed jobs', 
   await zk.create(`${QUEUE}/failed/reasons/entry-100-0000000000`)
   const listings = spyOnListings()
   expect([(await run(QUEUE)).code, listings()]).toEqual([0, []])
+})
+
+test('the console shows a queue that has only failed jobs, and more than it lists', async () => {
+  const { server, zk } = await start(ADMIN)
+  const path = `${QUEUE}/failed/entries/entry-100-0000000000-entry-${'0'.repeat(15)}-`
+  await zk.create(path, '', { mode: 'persistent-sequential', withParents: true })
+  const creates = Array.from({ length: 2000 }, () => ({ type: 'create', path, mode: 'persistent-sequential' }) as const)
+  for (let count = 0; count < 50; count++) await zk.multi(creates)
+  const visitor = await new ConsoleVisitor(server.consoleUrl).signIn()
+  expect(await visitor.read<RecipeReply>('recipe', { path: QUEUE })).toMatchObject({
+    recipe: { kind: 'queue', waiting: 0, failed: 100_001 },
+    exceededChildren: 100_000,
+  })
 })

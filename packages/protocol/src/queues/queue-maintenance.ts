@@ -6,7 +6,7 @@ export interface QueueMaintenance {
   /** The counts and the names of the first few jobs. Null unless the servers have an index, so it never lists the queue. */
   summary(): Promise<QueueSummary | null>
   /** Deletes the jobs that are waiting or delayed at the start. */
-  cancelAll(progress: JobProgress): Promise<void>
+  readonly cancelAll: (progress: JobProgress) => Promise<void>
   /**
    * Requeues or discards failed jobs by their ids or paths. The word `all` means those that have failed by the start. Returns the words
    * that name no failed job. Rejects with `BAD_ARGUMENTS`, before any change, if an id to discard belongs to several jobs.
