@@ -3,7 +3,14 @@
 // Many jobs share the transaction with which `cancel` deletes an unclaimed job. If that is refused, each of them goes to `cancel`,
 // `requeue` or `discard`, which know what to do about rivals, renamed jobs and masked ACLs.
 
-import { isZooKeeperError, OPEN_ACL, type TransactionOperation, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import {
+  encodeText,
+  isZooKeeperError,
+  OPEN_ACL,
+  type TransactionOperation,
+  type ZooKeeper,
+  ZooKeeperError,
+} from '@tskeeper/client'
 import { checks, layouts } from '../../client-internals.ts'
 import { createEphemeral } from '../../nodes/create-ephemeral.ts'
 import { ensureDirectory, listDirectory, nodeNameOf, readNode } from '../../nodes/directory.ts'
@@ -182,10 +189,10 @@ async function removeInBatches(
 ): Promise<string[]> {
   const [{ zk }, entries] = [queue, entriesOf(queue)]
   const [batches, refused] = [[] as Removal[][], [] as string[]]
+  const operationBytes = OPERATION_BYTES + encodeText(zk.chroot + entries).length
   let byteCount = Number.POSITIVE_INFINITY
   for (const removal of removals) {
-    const pathBytes = new TextEncoder().encode(`${zk.chroot}${entries}/${removal.name}`).length
-    const own = (3 + removal.more.length) * (OPERATION_BYTES + pathBytes) + (removal.byteCount ?? 0)
+    const own = (3 + removal.more.length) * (operationBytes + removal.name.length) + (removal.byteCount ?? 0)
     if ((byteCount += own) > TRANSACTION_BYTES_MAX) [batches[batches.length], byteCount] = [[], own]
     batches.at(-1)?.push(removal)
   }
@@ -193,12 +200,11 @@ async function removeInBatches(
     const outcome = await removeUnclaimed(queue, batch, changes, signal).catch((error: unknown) =>
       isZooKeeperError(error) && !error.mayHaveBeenApplied && !signal.aborted ? null : Promise.reject(error),
     )
+    if (outcome === 'deleted') return batch.forEach(({ name }) => progress.onChanged(jobIdOf(name)))
     // After a lost reply, a job that is gone counts as changed.
     const isGone = async (name: string): Promise<boolean> =>
       changes.count > 0 && (await retryAcrossSessions(zk, signal, () => zk.exists(`${entries}/${name}`))) === null
-    await forEach(batch, async ({ name }) =>
-      outcome === 'deleted' || (await isGone(name)) ? progress.onChanged(jobIdOf(name)) : refused.push(name),
-    )
+    await forEach(batch, async ({ name }) => ((await isGone(name)) ? progress.onChanged(jobIdOf(name)) : refused.push(name)))
   }
   await forEach(batches, (batch) => step((signal) => commit(batch, new WriteOutcomeTracker(), signal)))
   return refused
