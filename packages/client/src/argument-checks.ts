@@ -8,7 +8,7 @@ import type { OperationOptions } from './options.ts'
 import { missingHook } from './recipe-hooks.ts'
 import { type WarningTarget, warn } from './warning-logger.ts'
 
-export { EXPECTED_STAT, hasMaskedPasswordHash, withoutTemporaryEntries } from '@tskeeper/protocol'
+export { EXPECTED_STAT, hasMaskedPasswordHash, isOpenAcl, withoutTemporaryEntries } from '@tskeeper/protocol'
 export { makeTimeUuid } from '@tskeeper/protocol/basics'
 export * as layouts from '@tskeeper/protocol/layouts'
 export * as queues from '@tskeeper/protocol/queues'

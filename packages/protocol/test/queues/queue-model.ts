@@ -5,7 +5,9 @@ import { compareEntries, type EntryName, entryPrefix, keyPrefix, parseEntryName 
 import { JobIndex } from '../../src/queues/job-index.ts'
 
 const EPOCH_MS = 1_800_000_000_000
-export const IDS: readonly string[] = ['a', 'b', 'c', 'd'].map((digit) => digit.repeat(36))
+export const IDS: readonly string[] = ['a7', 'b4', 'c7', 'd7'].map(
+  ([digit = '', version]) => `${digit.repeat(8)}-0000-${version}000-8000-${digit.repeat(12)}`,
+)
 export const KEYS: readonly string[] = ['one', 'a/b', 'key=one='].map(keyPrefix)
 
 /** Clocks and due times are close together, so that they often tie, and step back as often as forward. */

@@ -4,6 +4,7 @@ import { decodeText, isZooKeeperError, type NodeValue, type ZooKeeper, ZooKeeper
 import { checks, layouts } from '../../client-internals.ts'
 import { nodeNameOf, readNode } from '../../nodes/directory.ts'
 import { withRecipeTimeout } from '../../session/cancellation.ts'
+import { retryAcrossSessions } from '../../session/retry.ts'
 import { type EntryName, isDelayed, parseEntryName } from '../entry-name.ts'
 import type { EntryQueue, Job } from '../entry-queue.ts'
 
@@ -55,7 +56,7 @@ export interface JobWorker {
 /** How many payloads a listing reads at a time. */
 const PAGE = 32
 /** How many names a member is asked for at a time. */
-const NAMES_PAGE = 512
+export const NAMES_PAGE = 512
 
 /**
  * Returns a job's id, which `tskeeper queue` and the console show. Unlike the path, it stays the same from `put` through retries to
@@ -102,10 +103,11 @@ export function stepsOf(zk: ZooKeeper, what: string, signal: AbortSignal | undef
 
 /** The entries in a state, a few at a time. It leaves out those that are put after its start, so it ends however fast they come. */
 export async function* pagesOf<T>(
-  { zk, extension, isRankTime }: EntryQueue<T>,
+  { zk, path, extension, isRankTime }: EntryQueue<T>,
   state: checks.queues.JobQuery<'page'>['state'],
   first: string | null,
   step: Steps,
+  size: number = PAGE,
 ): AsyncGenerator<EntryName[]> {
   const query = { kind: 'page', state, nowMs: zk.runtime.clock.nowMs(), isRankTime, count: NAMES_PAGE } as const
   let after = first
@@ -115,9 +117,30 @@ export async function* pagesOf<T>(
       extension.ask({ ...query, after, zxid }, signal),
     )
     const entries = page.names.flatMap((name) => parseEntryName(name) ?? [])
-    for (let start = 0; start < entries.length; start += PAGE) yield entries.slice(start, start + PAGE)
+    // The client may have moved to a member without an index, whose listing also shows the later entries.
+    const zxidMax = page.zxid === null ? zxid : null
+    for (let start = 0; start < entries.length; start += size) {
+      const part = entries.slice(start, start + size)
+      yield zxidMax === null ? part : await step((signal) => createdUntil(zk, path, part, zxidMax, signal))
+    }
     ;({ next: after, zxid } = page)
   } while (after !== null)
+}
+
+/** Also leaves out the entries whose ACL hides when they were created. */
+async function createdUntil(
+  zk: ZooKeeper,
+  queue: string,
+  entries: EntryName[],
+  zxid: number,
+  signal: AbortSignal,
+): Promise<EntryName[]> {
+  const statOf = ({ name }: EntryName) =>
+    retryAcrossSessions(zk, signal, () => zk.exists(`${queue}/${layouts.ENTRIES_DIRECTORY}/${name}`)).catch((error: unknown) =>
+      isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error),
+    )
+  const stats = await Promise.all(entries.map(statOf))
+  return entries.filter((_, at) => (stats[at]?.czxid ?? Number.POSITIVE_INFINITY) <= zxid)
 }
 
 export function jobStateOf(isClaimed: boolean, dueMs: number, nowMs: number): JobState {
