@@ -1,13 +1,13 @@
 // Three instances produce and process jobs and run two schedules, with skewed clocks. Meanwhile instances are killed, paused and
 // disconnected until their sessions expire, and the servers lose their leader. TSKEEPER_SEED and TSKEEPER_JOB_RUNS choose the seeds.
-// With an odd seed the queue is long, so the instances follow it instead of listing it.
+// With an odd seed the queue is long, so instances on the fallback follow it instead of listing it.
 
 import { decodeJson, encodeJson, TransactionBuilder, type ZooKeeper } from '@tskeeper/client'
 import { FifoQueue, type Period, ScheduledJob, TakenEntry, textCodec } from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
 import { patchMethod } from '../../../packages/simulator/src/probe/patch-method.ts'
 import type { Machine } from '../../../packages/simulator/src/world/machine.ts'
-import { JobCluster, SESSION_MS } from './job-cluster.ts'
+import { ALL_ROUTES, JobCluster, type Route, SESSION_MS } from './job-cluster.ts'
 
 const FIRST_SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
 const SEEDS = Array.from({ length: Number(process.env['TSKEEPER_JOB_RUNS'] ?? 2) }, (_, index) => FIRST_SEED + index)
@@ -30,8 +30,8 @@ class Trial {
   private jobCount = 0
   private readonly random
 
-  constructor(seed: number) {
-    this.site = new JobCluster(seed)
+  constructor(seed: number, route: Route) {
+    this.site = new JobCluster(seed, { route })
     this.random = this.site.world.forkRandom()
   }
 
@@ -153,8 +153,8 @@ function sleep(machine: Machine, delayMs: number): Promise<void> {
   return new Promise((resolve) => machine.after(delayMs, resolve))
 }
 
-test.each(SEEDS)('through all faults no job is lost, and no finished period runs again: seed %i', { timeout: 120_000 }, (seed) =>
-  new Trial(seed).run(),
+test.each(ALL_ROUTES.flatMap((route) => SEEDS.map((seed) => [route, seed] as const)))('through all faults no job is lost, and no finished period runs again: %s, seed %i', { timeout: 120_000 }, (route, seed) =>
+  new Trial(seed, route).run(),
 )
 
 /** Changes the `set` operations of transactions. */
@@ -170,9 +170,9 @@ function earlier(record: unknown): Uint8Array {
   return encodeJson({ timeMs: Object(decodeJson(record as Uint8Array)).timeMs - PERIOD_MS, nextMs: 0 })
 }
 
-const BUGS: readonly (readonly [bug: string, violation: RegExp, plant: () => () => void])[] = [
+const BUGS: readonly (readonly [bug: string, route: Route, violation: RegExp, plant: () => () => void])[] = [
   [
-    'a retry acknowledges the job',
+    'a retry acknowledges the job', 'leader',
     /were lost/,
     () =>
       patchMethod(TakenEntry, 'retry', () => {
@@ -182,22 +182,22 @@ const BUGS: readonly (readonly [bug: string, violation: RegExp, plant: () => () 
       }),
   ],
   [
-    'producers do not notice each other',
+    'producers do not notice each other', 'fallback',
     /same key/,
     () => withSet((path, ...rest) => (path.endsWith('/receipts') ? [path, ''] : [path, ...rest])),
   ],
   [
-    'the record lags by a period',
+    'the record lags by a period', 'leader',
     /ran again/,
     () => withSet((path, data, options) => [path, path.endsWith('/record') ? earlier(data) : data, options]),
   ],
 ]
 
-test.each(BUGS)('the trial finds a planted bug: %s', { timeout: 120_000 }, async (_, violation, plant) => {
+test.each(BUGS)('the trial finds a planted bug: %s', { timeout: 120_000 }, async (_, route, violation, plant) => {
   const restore = plant()
   const runAll = async (): Promise<void> => {
-    // Each seed costs a whole trial, and seed 4 reveals the bug that the seeds before it miss.
-    for (let seed = 4; seed < 24; seed++) await new Trial(seed).run()
+    // Only with an odd seed do producers race for a key.
+    for (let seed = 1; seed < 24; seed += 2) await new Trial(seed, route).run()
   }
   await expect(runAll().finally(restore)).rejects.toThrow(violation)
 })

@@ -2,7 +2,7 @@
 
 import { FifoQueue, type QueueLimits, textCodec } from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
-import { JobCluster } from './job-cluster.ts'
+import { JobCluster, ROUTES } from './job-cluster.ts'
 
 const HOUR_MS = 3_600_000
 
@@ -17,12 +17,12 @@ async function limitedQueue(site: JobCluster, limits: Partial<QueueLimits>): Pro
   return prepared.at(0) as FifoQueue<string>
 }
 
-const ORDER_CASES = [1, 3].flatMap((workers) =>
-  [1, 4].flatMap((concurrency) => [Number.POSITIVE_INFINITY, 5].map((attemptsMax) => ({ workers, concurrency, attemptsMax }))),
-)
+const ORDER_CASES = ROUTES.flatMap((route) => [1, 3].flatMap((workers) =>
+  [1, 4].flatMap((concurrency) => [Number.POSITIVE_INFINITY, 5].map((attemptsMax) => ({ route, workers, concurrency, attemptsMax }))),
+))
 
 test.each(ORDER_CASES)('with one running job, a job that returns at once is not overtaken: %o', async (each) => {
-  const site = new JobCluster(each.workers + each.concurrency)
+  const site = new JobCluster(each.workers + each.concurrency, { route: each.route })
   const random = site.world.forkRandom()
   const queue = await limitedQueue(site, { runningMax: 1 })
   const jobs = Array.from({ length: 60 }, (_, index) => String(index))
@@ -45,8 +45,8 @@ test.each(ORDER_CASES)('with one running job, a job that returns at once is not 
   expect(finished).toEqual(jobs)
 })
 
-test.each([HOUR_MS, -HOUR_MS])("a step of the servers' clock by %i ms costs a rate at most one window", async (stepMs) => {
-  const site = new JobCluster(1)
+test.each(ROUTES.flatMap((route) => [HOUR_MS, -HOUR_MS].map((stepMs) => [stepMs, route] as const)))("a step of the servers' clock by %i ms costs a rate at most one window: %s", async (stepMs, route) => {
+  const site = new JobCluster(1, { route })
   const queue = await limitedQueue(site, { rate: { count: 2, windowMs: 1_000 } })
   let startedCount = 0
   site.boot(site.addMachine(), (zk) => new FifoQueue(zk, '/jobs').process(() => void startedCount++))

@@ -5,14 +5,16 @@
 import { type NodeValue, type Stat, type TransactionOperation, ZooKeeper } from '@tskeeper/client'
 import { parentPath } from '@tskeeper/protocol'
 import { ADMISSIONS_NODE, LIMITS_NODE, parseLimits } from '@tskeeper/protocol/layouts'
-import { Op } from '@tskeeper/protocol/server'
+import { type MultiPart, Op } from '@tskeeper/protocol/server'
 import { FifoQueue, type QueueLimits, textCodec } from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
-import { readTransaction, type Transaction } from '../../../packages/simulator/src/invariants/transaction.ts'
+import { QueueRewriter } from '../../../packages/server/src/queues/queue-rewriter.ts'
+import { ServedQueue } from '../../../packages/server/src/queues/served-queue.ts'
+import type { Transaction } from '../../../packages/simulator/src/invariants/transaction.ts'
 import { type OriginalMethod, patchMethod } from '../../../packages/simulator/src/probe/patch-method.ts'
-import { stateObserver } from '../../../packages/simulator/src/probe/state-observer.ts'
 import type { Machine } from '../../../packages/simulator/src/world/machine.ts'
-import { JobCluster, SESSION_MS } from './job-cluster.ts'
+import { CommittedLog } from './committed-log.ts'
+import { ALL_ROUTES, JobCluster, type Route, SESSION_MS } from './job-cluster.ts'
 
 const FIRST_SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
 const SEEDS = Array.from({ length: Number(process.env['TSKEEPER_JOB_RUNS'] ?? 2) }, (_, index) => FIRST_SEED + index)
@@ -28,33 +30,6 @@ const LIMITS: readonly QueueLimits[] = [
   { runningMax: 6, rate: { count: 8, windowMs: WINDOW_MS } },
   { runningMax: 7, rate: { count: 45, windowMs: WINDOW_MS } },
 ]
-
-/** Collects the transactions that the servers apply. A restarted server also applies some that are truncated later. */
-class CommittedLog {
-  private readonly byZxid = new Map<number, Transaction>()
-  private readonly predecessors = new Map<number, number>()
-  private readonly lastOfDatabase = new WeakMap<object, number>()
-
-  readonly observer: typeof stateObserver = {
-    ...stateObserver,
-    applied: (database, previousZxid, bytes, view, start, end) => {
-      const zxid = database.appliedZxid
-      if (!this.byZxid.has(zxid)) this.byZxid.set(zxid, readTransaction({ zxid, bytes, view, start, end }, 0, ''))
-      // At the start of an epoch, `previousZxid` belongs to no transaction.
-      const previous = this.byZxid.has(previousZxid) ? previousZxid : this.lastOfDatabase.get(database)
-      if (previous !== undefined) this.predecessors.set(zxid, previous)
-      this.lastOfDatabase.set(database, zxid)
-    },
-  }
-
-  /** The history that leads to the last transaction. */
-  transactions(): Transaction[] {
-    const history: Transaction[] = []
-    for (let zxid: number | undefined = Math.max(...this.byZxid.keys()); zxid !== undefined; zxid = this.predecessors.get(zxid))
-      history.push(this.byZxid.get(zxid) as Transaction)
-    return history.reverse()
-  }
-}
 
 /** Throws if a claim exceeds a limit. Returns how many transactions have claimed up to each limit. */
 function checkClaims(transactions: readonly Transaction[]): { atMaximum: number; atRate: number; claimCount: number } {
@@ -94,14 +69,14 @@ function checkClaims(transactions: readonly Transaction[]): { atMaximum: number;
 
 class Trial {
   private readonly site: JobCluster
-  private readonly log = new CommittedLog()
+  private readonly log: CommittedLog
   private readonly done = new Set<string>()
   private readonly random
 
-  constructor(seed: number) {
-    this.site = new JobCluster(seed)
+  constructor(seed: number, route: Route) {
+    this.site = new JobCluster(seed, { route })
+    this.log = new CommittedLog(this.site)
     this.random = this.site.world.forkRandom()
-    for (const node of this.site.nodes) Reflect.set(node, 'runtimeExtras', { stateObserver: this.log.observer })
   }
 
   async run(): Promise<void> {
@@ -154,8 +129,8 @@ class Trial {
   }
 }
 
-test.each(SEEDS)('races, crashes and failovers exceed neither limit, with the seed %i', { timeout: 120_000 }, (seed) =>
-  new Trial(seed).run(),
+test.each(ALL_ROUTES.flatMap((route) => SEEDS.map((seed) => [route, seed] as const)))('races, crashes and failovers exceed neither limit: %s, seed %i', { timeout: 120_000 }, (route, seed) =>
+  new Trial(seed, route).run(),
 )
 
 /** Changes the write of the admissions in every transaction. */
@@ -181,31 +156,52 @@ function withAdmissions(change: (zk: ZooKeeper, node: NodeValue, again: () => un
   return patchMethod(ZooKeeper, 'getOrNull', make)
 }
 
+/** Changes the operations that the leader makes of a claim. */
+function withLeaderClaims(change: (parts: MultiPart[]) => MultiPart[]): () => void {
+  const make = (original: OriginalMethod) =>
+    function (this: QueueRewriter, ...args: unknown[]): unknown {
+      return change(original.apply(this, args) as MultiPart[])
+    }
+  return patchMethod(QueueRewriter, 'claims', make)
+}
+
 function withOneNewClaim(data: unknown): Uint8Array {
   const copy = new Uint8Array(data as Uint8Array)
   new DataView(copy.buffer).setUint32(0, 1)
   return copy
 }
 
-const BUGS: readonly (readonly [bug: string, violation: RegExp, plant: () => () => void])[] = [
-  ['claims have no fence', /above the/, () => withFence((fence) => ({ ...fence, version: -1 }))],
+const BUGS: readonly (readonly [bug: string, route: Route, violation: RegExp, plant: () => () => void])[] = [
+  ['claims have no fence', 'fallback', /above the/, () => withFence((fence) => ({ ...fence, version: -1 }))],
   [
-    'a batch counts as one claim',
+    'a batch counts as one claim', 'fallback',
     /above the rate/,
     () => withFence((fence) => ({ ...fence, data: withOneNewClaim(fence.data) })),
   ],
-  ['claims are counted before the fence is read', /above the maximum/, () => withAdmissions((_zk, _node, again) => again())],
+  ['claims are counted before the fence is read', 'fallback', /above the maximum/, () => withAdmissions((_zk, _node, again) => again())],
   [
-    "workers' clocks date the claims",
+    "workers' clocks date the claims", 'fallback',
     /above the rate/,
     () => withAdmissions((zk, { data, stat }) => ({ data, stat: { ...stat, mtime: zk.runtime.clock.nowMs() } satisfies Stat })),
   ],
+  ['the leader does not write the admissions', 'leader', /above the rate/, () => withLeaderClaims((parts) => parts.filter(({ op }) => op !== Op.setData))],
+  [
+    'the leader counts only applied claims',
+    'leader',
+    /above the maximum/,
+    () =>
+      patchMethod(ServedQueue, 'settings', (original) => {
+        return function (this: ServedQueue, _finder: unknown, nowMs: number): unknown {
+          return original.call(this, this, nowMs)
+        }
+      }),
+  ],
 ]
 
-test.each(BUGS)('the trial finds a planted bug: %s', { timeout: 120_000 }, async (_, violation, plant) => {
+test.each(BUGS)('the trial finds a planted bug: %s', { timeout: 120_000 }, async (_, route, violation, plant) => {
   const restore = plant()
   const runAll = async (): Promise<void> => {
-    for (let seed = 2; seed < 40; seed += 2) await new Trial(seed).run()
+    for (let seed = 2; seed < 40; seed += 2) await new Trial(seed, route).run()
   }
   await expect(runAll().finally(restore)).rejects.toThrow(violation)
 })

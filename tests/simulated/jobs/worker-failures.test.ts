@@ -3,8 +3,9 @@
 
 import { once } from 'node:events'
 import { AtomicCounter, FifoQueue, GiveBackError, type JobContext, Lock, Semaphore } from '@tskeeper/recipes'
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import type { Machine } from '../../../packages/simulator/src/world/machine.ts'
+import { ROUTES } from './job-cluster.ts'
 import { KINDS, type Kind, LONG_SESSION_MS, sleep, type Worker, WorkerFleet } from './worker-fleet.ts'
 
 const FIRST_SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
@@ -35,10 +36,11 @@ async function work(job: string, { signal, attempt }: JobContext, machine: Machi
   if (kind === 'fails' || (kind === 'stumbles' && attempt <= 2)) throw new Error(job)
 }
 
+describe.each(ROUTES)('%s', (route) => {
 test.each(SEEDS.flatMap((seed) => Object.keys(FAILURES).map((failure, index) => [failure, 4 * seed + index] as const)))(
   'after %s, no job waits beside a free slot, and none starves: seed %i',
   async (failure, seed) => {
-    const fleet = await WorkerFleet.start(seed, KIND_NAMES[seed % 3])
+    const fleet = await WorkerFleet.start(seed, { route, kind: KIND_NAMES[seed % 3] as Kind })
     const attemptsMax = fleet.oneOf(5, 1_000, Number.POSITIVE_INFINITY)
     const add = () => fleet.addWorker(work, { attemptsMax, concurrency: fleet.oneOf(1, 4, 8), timeoutMs: 3_000, backoff: 300 })
     const victims = Array.from({ length: fleet.oneOf(3, 6, 16) }, add)
@@ -66,7 +68,7 @@ test.each(SEEDS.flatMap((seed) => Object.keys(FAILURES).map((failure, index) => 
 )
 
 test.each(KIND_NAMES)('in a %s, jobs that keep failing share the time with a backlog and with later retries', async (kind) => {
-  const fleet = await WorkerFleet.start(FIRST_SEED, kind)
+  const fleet = await WorkerFleet.start(FIRST_SEED, { route, kind })
   for (let count = 0; count < 4; count++) fleet.put('hangs')
   fleet.put('stumbles 0')
   for (let count = 0; count < 200; count++) fleet.put(`works 20 ${count}`)
@@ -77,7 +79,7 @@ test.each(KIND_NAMES)('in a %s, jobs that keep failing share the time with a bac
 })
 
 test('a handler gets its signal and the time to clean up, however long the event loop was blocked', async () => {
-  const fleet = await WorkerFleet.start(FIRST_SEED)
+  const fleet = await WorkerFleet.start(FIRST_SEED, { route })
   const events: string[] = []
   const handler = async (_: string, { signal, attempt }: JobContext, machine: Machine): Promise<void> => {
     if (attempt > 1) return void events.push('second attempt')
@@ -98,7 +100,7 @@ test('a handler gets its signal and the time to clean up, however long the event
 })
 
 test('workers that exit after each job do not starve first attempts either', async () => {
-  const fleet = await WorkerFleet.start(FIRST_SEED)
+  const fleet = await WorkerFleet.start(FIRST_SEED, { route })
   for (const job of ['fails 50', 'fails 50', 'works 0']) fleet.put(job)
   for (let count = 0; count < 40 && fleet.done.size === 0; count++) {
     const { stop } = fleet.addWorker((...given) => work(...given).finally(() => stop.abort()), { backoff: 1 })
@@ -108,7 +110,7 @@ test('workers that exit after each job do not starve first attempts either', asy
 })
 
 test('urgent jobs that keep failing still precede less urgent ones', async () => {
-  const fleet = await WorkerFleet.start(FIRST_SEED, 'PriorityQueue')
+  const fleet = await WorkerFleet.start(FIRST_SEED, { route, kind: 'PriorityQueue' })
   for (const job of ['fails 100', 'fails 100']) fleet.put(job, { priority: 1 })
   fleet.put('works 0', { priority: 2 })
   await fleet.site.pass(200)
@@ -118,7 +120,7 @@ test('urgent jobs that keep failing still precede less urgent ones', async () =>
 })
 
 test("a killed worker's jobs run side by side, also if they wait for jobs of this and another queue", async () => {
-  const fleet = await WorkerFleet.start(FIRST_SEED, 'FifoQueue', 1_000)
+  const fleet = await WorkerFleet.start(FIRST_SEED, { route, sessionMs: 1_000 })
   const options = { attemptsMax: 5, concurrency: 4, paths: ['/a', '/b'] }
   for (const path of options.paths) for (const number of [1, 2, 3]) fleet.put(`${path} ${number}`, { path })
   const victim = fleet.addWorker(() => new Promise(() => {}), options)
@@ -135,7 +137,7 @@ test("a killed worker's jobs run side by side, also if they wait for jobs of thi
 test.each(SEEDS.flatMap((seed) => [2, 3, 5].map((attemptsMax) => [attemptsMax, seed] as const)))(
   'with %i attempts, a job that has crashed a worker costs no neighbour its last one: seed %i',
   async (attemptsMax, seed) => {
-    const fleet = await WorkerFleet.start(seed, 'FifoQueue', 1_000)
+    const fleet = await WorkerFleet.start(seed, { route, sessionMs: 1_000 })
     const options = { attemptsMax, concurrency: fleet.oneOf(2, 6), paths: ['/a', '/b'], backoff: () => fleet.upTo(600) }
     let crashCount = 0
     const handler = async (job: string, { attempt }: JobContext, machine: Machine): Promise<void> => {
@@ -162,7 +164,7 @@ test.each(SEEDS.flatMap((seed) => [2, 3, 5].map((attemptsMax) => [attemptsMax, s
 
 /** A fleet whose only job, in the queue `/a`, was interrupted once. */
 async function withOrphan(): Promise<WorkerFleet> {
-  const fleet = await WorkerFleet.start(FIRST_SEED, 'FifoQueue', 2_000)
+  const fleet = await WorkerFleet.start(FIRST_SEED, { route, sessionMs: 2_000 })
   fleet.put('orphan 0', { path: '/a' })
   const victim = fleet.addWorker(() => new Promise(() => {}), { paths: ['/a'] })
   await fleet.site.pass(500)
@@ -204,7 +206,7 @@ test('a worker that must defer a job leaves the wait queue, because workers of e
 })
 
 test('urgent jobs do not use up the turn that failing jobs leave to their equals', async () => {
-  const fleet = await WorkerFleet.start(FIRST_SEED, 'PriorityQueue')
+  const fleet = await WorkerFleet.start(FIRST_SEED, { route, kind: 'PriorityQueue' })
   for (const job of ['fails 100', 'fails 100', 'works 0']) fleet.put(job)
   const handler: typeof work = (job, ...rest) => {
     if (job === 'fails 100') for (const urgent of ['urgent 150', 'urgent 0']) fleet.put(urgent, { priority: 1 })
@@ -216,7 +218,7 @@ test('urgent jobs do not use up the turn that failing jobs leave to their equals
 })
 
 test.each(SEEDS)('after a rolling deploy, only the long jobs that it has interrupted twice wait: seed %i', async (seed) => {
-  const fleet = await WorkerFleet.start(seed, KIND_NAMES[seed % 3], 1_000)
+  const fleet = await WorkerFleet.start(seed, { route, kind: KIND_NAMES[seed % 3] as Kind, sessionMs: 1_000 })
   const options = { attemptsMax: fleet.oneOf(3, 5), concurrency: 8, timeoutMs: 60_000 }
   const longJobs = Array.from({ length: fleet.oneOf(3, 5) }, (_, index) => `works 8000 ${index}`)
   for (const job of longJobs) fleet.put(job)
@@ -239,7 +241,7 @@ test.each([
 ])(
   'each suspect that succeeds admits one more, except on last attempts: %o',
   async ({ attemptsMax, queueCount, ...expected }) => {
-    const fleet = await WorkerFleet.start(FIRST_SEED, 'FifoQueue', 1_000)
+    const fleet = await WorkerFleet.start(FIRST_SEED, { route, sessionMs: 1_000 })
     const paths = Array.from({ length: queueCount }, (_, index) => `/tenant-${index}`)
     const options = { attemptsMax, paths, concurrency: 30 }
     for (let job = 0; job < 30; job++) fleet.put(String(job), { path: paths[job % queueCount] ?? '' })
@@ -263,7 +265,7 @@ test.each([
 )
 
 test.each(KIND_NAMES)('in a %s, jobs that are always given back share the time with a backlog', async (kind) => {
-  const fleet = await WorkerFleet.start(FIRST_SEED, kind)
+  const fleet = await WorkerFleet.start(FIRST_SEED, { route, kind })
   for (let count = 0; count < 8; count++) fleet.put('later')
   for (let count = 0; count < 50; count++) fleet.put(String(count))
   const handler = async (job: string, _: JobContext, machine: Machine): Promise<void> => {
@@ -276,7 +278,7 @@ test.each(KIND_NAMES)('in a %s, jobs that are always given back share the time w
 })
 
 test('a frozen waiter is passed although a cancel and a put leave the number of jobs unchanged', async () => {
-  const fleet = await WorkerFleet.start(FIRST_SEED)
+  const fleet = await WorkerFleet.start(FIRST_SEED, { route })
   fleet.put('tomorrow', { delayMs: 86_400_000 })
   for (let count = 0; count < 2; count++, await fleet.site.pass(1_500)) fleet.addWorker(work)
   fleet.workers[0]?.machine.pause()
@@ -287,7 +289,7 @@ test('a frozen waiter is passed although a cancel and a put leave the number of 
 })
 
 test.each(KIND_NAMES)("a %s's worker honours the delay of every kind of producer", async (workerKind) => {
-  const fleet = await WorkerFleet.start(FIRST_SEED, workerKind)
+  const fleet = await WorkerFleet.start(FIRST_SEED, { route, kind: workerKind })
   for (const kind of KIND_NAMES) fleet.put(`works 0 ${kind}`, { kind, delayMs: 2_000 })
   fleet.addWorker(work)
   await fleet.site.pass(1_900)
@@ -296,7 +298,7 @@ test.each(KIND_NAMES)("a %s's worker honours the delay of every kind of producer
 })
 
 test("recipeTimeoutMs ends a program's calls in an outage, but a job that finishes meanwhile is acknowledged", async () => {
-  const { site } = await WorkerFleet.start(FIRST_SEED)
+  const { site } = await WorkerFleet.start(FIRST_SEED, { route })
   const [machine, events] = [site.addMachine(), [] as string[]]
   const program: Parameters<typeof site.boot>[1] = async (zk) => {
     const queue = new FifoQueue(zk, '/jobs')
@@ -325,4 +327,5 @@ test("recipeTimeoutMs ends a program's calls in an outage, but a job that finish
   site.boot(machine, program, true, { recipeTimeoutMs: 500 })
   await site.pass(7_000)
   expect(events).toEqual(['TIMEOUT true', ...Array(4).fill('TIMEOUT false'), '0', '0 left'])
+})
 })

@@ -1,9 +1,9 @@
 // The workers of one queue in virtual time, and a check that they keep working.
 
 import type { ZooKeeper } from '@tskeeper/client'
-import { DelayQueue, FifoQueue, type JobContext, PriorityQueue, type ProcessOptions, textCodec } from '@tskeeper/recipes'
+import { DelayQueue, FifoQueue, type JobContext, PriorityQueue, type ProcessOptions, type QueueLimits, textCodec } from '@tskeeper/recipes'
 import type { Machine } from '../../../packages/simulator/src/world/machine.ts'
-import { JobCluster } from './job-cluster.ts'
+import { type ClusterOptions, JobCluster } from './job-cluster.ts'
 
 export const KINDS = { FifoQueue, PriorityQueue, DelayQueue }
 export type Kind = keyof typeof KINDS
@@ -18,6 +18,8 @@ export interface Worker {
   /** Since when a slot has been free without interruption. Infinity while all are busy. */
   freeSinceMs: number
 }
+
+export type FleetOptions = ClusterOptions & { readonly kind?: Kind }
 
 type Handler = (job: string, context: JobContext, machine: Machine) => unknown
 type Options = ProcessOptions & { readonly attemptsMax?: number; readonly paths?: readonly string[] }
@@ -37,16 +39,16 @@ export class WorkerFleet {
   private readonly random
   private zk!: ZooKeeper
 
-  private constructor(seed: number, kind: Kind, sessionMs: number) {
-    this.site = new JobCluster(seed, sessionMs)
+  private constructor(seed: number, { kind = 'FifoQueue', ...options }: FleetOptions) {
+    this.site = new JobCluster(seed, { sessionMs: LONG_SESSION_MS, ...options })
     this.kind = kind
     this.random = this.site.world.forkRandom()
     this.office = this.site.addMachine()
     this.site.boot(this.office, (zk) => (this.zk = zk).connect())
   }
 
-  static async start(seed: number, kind: Kind = 'FifoQueue', sessionMs = LONG_SESSION_MS): Promise<WorkerFleet> {
-    const fleet = new WorkerFleet(seed, kind, sessionMs)
+  static async start(seed: number, options: FleetOptions = {}): Promise<WorkerFleet> {
+    const fleet = new WorkerFleet(seed, options)
     await fleet.until(() => fleet.zk.state === 'connected', 10_000, 'the servers have not started')
     return fleet
   }
@@ -69,6 +71,10 @@ export class WorkerFleet {
       (entry) => this.paths.set(job, entry),
       (error) => this.site.world.fail(error),
     )
+  }
+
+  setLimits(limits: Partial<QueueLimits>): void {
+    new FifoQueue(this.zk, PATH).setLimits(limits).catch((error) => this.site.world.fail(error))
   }
 
   cancel(job: string): void {

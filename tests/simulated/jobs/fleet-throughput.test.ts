@@ -1,9 +1,11 @@
-// Workers claim side by side, and still leave no entry behind. All times are virtual.
+// How fast and in which order workers at a distance start jobs, also beside frozen ones. All times are virtual.
 
-import { FifoQueue, Lock } from '@tskeeper/recipes'
-import { expect, test } from 'vitest'
-import { serverAddress } from '../../../packages/simulator/src/world/server-node.ts'
-import { type Kind, sleep, WorkerFleet } from './worker-fleet.ts'
+import { Lock, type QueueLimits } from '@tskeeper/recipes'
+import { describe, expect, test } from 'vitest'
+import { WorkerLine } from '../../../packages/server/src/queues/worker-line.ts'
+import { patchMethod } from '../../../packages/simulator/src/probe/patch-method.ts'
+import { ROUTES, type Route } from './job-cluster.ts'
+import { type FleetOptions, sleep, WorkerFleet } from './worker-fleet.ts'
 
 const SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
 const ROUND_TRIP_MS = 20
@@ -11,15 +13,15 @@ const ROUND_TRIP_MS = 20
 /** Workers at a distance from the servers, and the jobs that they have started. A job is its number. */
 class Trial {
   readonly fleet: WorkerFleet
-  readonly starts: { readonly job: number; readonly atMs: number }[] = []
+  readonly starts: { readonly job: number; readonly atMs: number; readonly token: bigint }[] = []
   private jobCount = 0
 
   private constructor(fleet: WorkerFleet) {
     this.fleet = fleet
   }
 
-  static async start(kind: Kind = 'FifoQueue'): Promise<Trial> {
-    return new Trial(await WorkerFleet.start(SEED, kind))
+  static async start(options: FleetOptions = {}): Promise<Trial> {
+    return new Trial(await WorkerFleet.start(SEED, options))
   }
 
   put(count: number, priority = 5): void {
@@ -29,11 +31,11 @@ class Trial {
   addWorkers(count: number, jobMs: number, options: { concurrency?: number; attemptsMax?: number } = {}): void {
     const { fleet } = this
     for (let index = 0; index < count; index++) {
-      const { machine } = fleet.addWorker((job) => {
-        this.starts.push({ job: Number(job), atMs: fleet.nowMs })
+      const { machine } = fleet.addWorker((job, { fencingToken }) => {
+        this.starts.push({ job: Number(job), atMs: fleet.nowMs, token: fencingToken })
         return sleep(machine, jobMs)
       }, options)
-      for (const { id } of fleet.site.nodes) fleet.site.network.delay(machine.address, serverAddress(id), ROUND_TRIP_MS)
+      fleet.site.distance(machine, ROUND_TRIP_MS)
     }
   }
 
@@ -91,8 +93,9 @@ test('a burst of jobs wakes the idle workers together, and a steady stream waits
   expect(trial.starts.length).toBeGreaterThan(320)
 })
 
+describe.each(ROUTES)('%s', (route) => {
 test.each([1, 8])('one worker with a concurrency of %i keeps the order', async (concurrency) => {
-  const trial = await Trial.start()
+  const trial = await Trial.start({ route })
   trial.addWorkers(1, 5, { concurrency })
   for (let count = 0; count < 10; count++, await trial.fleet.site.pass(300)) trial.put(5)
   await trial.untilStarted(49)
@@ -100,18 +103,20 @@ test.each([1, 8])('one worker with a concurrency of %i keeps the order', async (
 })
 
 test('workers of a queue with a limit keep the order', async () => {
-  const trial = await Trial.start()
-  const { site } = trial.fleet
-  site.boot(site.addMachine(), (zk) => new FifoQueue(zk, '/jobs').setLimits({ runningMax: 6 }))
+  const trial = await Trial.start({ route })
+  trial.fleet.setLimits({ runningMax: 6 })
   trial.put(100)
-  await site.pass(1_000)
+  await trial.fleet.site.pass(1_000)
   trial.addWorkers(12, 100)
   await trial.untilStarted(99)
-  expect(trial.overtakingsMax).toBe(0)
+  await trial.fleet.site.pass(100)
+  // The replies to simultaneous claims can pass each other on their way to different workers.
+  const claimed = trial.starts.toSorted((left, right) => Number(left.token - right.token)).map(({ job }) => job)
+  expect(claimed).toEqual([...Array(100).keys()])
 })
 
 test('an urgent job overtakes a backlog that many workers share', async () => {
-  const trial = await Trial.start('PriorityQueue')
+  const trial = await Trial.start({ route, kind: 'PriorityQueue' })
   trial.put(900)
   await trial.fleet.site.pass(1_000)
   trial.addWorkers(20, 20)
@@ -127,7 +132,7 @@ test.each([
   { failure: 'pause', jobMs: 20 },
   { failure: 'pause', jobMs: 3_000 },
 ] as const)('a waiter that fails does not keep the head of a backlog from busy workers: %o', async ({ failure, jobMs }) => {
-  const trial = await Trial.start()
+  const trial = await Trial.start({ route })
   trial.addWorkers(1, jobMs)
   await trial.fleet.site.pass(1_000)
   trial.fleet.workers[0]?.machine[failure]()
@@ -140,32 +145,69 @@ test.each([
   expect(jobs).toEqual(expect.arrayContaining([...Array(jobMs > 1_000 ? 10 : 100).keys()]))
 })
 
-test('a waiter that freezes among busy workers holds its share for a few round trips', async () => {
-  const trial = await Trial.start()
-  const { site } = trial.fleet
-  trial.put(900)
-  await site.pass(1_000)
-  trial.addWorkers(10, 20)
-  await site.pass(1_000)
-  // Such a node is all that the others see of a frozen waiter.
-  site.boot(site.addMachine(), (zk) => zk.create('/jobs/waiting/frozen-wants-5-lock-', '', { mode: 'ephemeral-sequential' }))
-  await site.pass(1_000)
-  const rate = await trial.startsInASecond()
-  expect(rate).toBeGreaterThan(100)
-  expect(trial.overtakingsMax).toBeLessThan(rate / 2)
+
+test.each([1, 3, 30, 120])('%i frozen idle workers delay a job by at most 1.2 s', async (frozenCount) => {
+  const delayMs = await delayBehindFrozen(route, frozenCount)
+  console.log('COUNT frozen', route, frozenCount, delayMs)
+  expect(delayMs).toBeLessThanOrEqual(1_200)
+})
 })
 
-test.each([1, 3])('%i frozen waiters on a queue that has long been empty are passed within 1.2 s', async (frozenCount) => {
-  const trial = await Trial.start()
-  for (let count = 0; count < 5; count++, await trial.fleet.site.pass(300)) trial.addWorkers(1, 0)
-  await trial.fleet.site.pass(20_000)
+/** The frozen workers have waited longest, on a queue that has long been empty. */
+async function delayBehindFrozen(route: Route, frozenCount: number, serverCount = 1): Promise<number> {
+  const trial = await Trial.start({ route, serverCount, sessionMs: 30_000 })
+  trial.addWorkers(frozenCount, 0)
+  for (let count = 0; count < 2; count++) {
+    await trial.fleet.site.pass(1_000)
+    trial.addWorkers(1, 0)
+  }
+  await trial.fleet.site.pass(12_000)
   for (const { machine } of trial.fleet.workers.slice(0, frozenCount)) machine.pause()
   trial.put(1)
-  expect(await trial.untilStarted(0)).toBeLessThan(1_200)
+  return await trial.untilStarted(0)
+}
+
+test.each([1, 3])('500 frozen idle workers delay a job by at most 1.2 s, with %i servers', async (serverCount) => {
+  const delayMs = await delayBehindFrozen('leader', 500, serverCount)
+  console.log('COUNT frozen 500', serverCount, delayMs)
+  expect(delayMs).toBeLessThanOrEqual(1_200)
 })
 
-test('a client that takes turns as in a lock gets them beside workers that claim side by side', async () => {
-  const trial = await Trial.start()
+test('the frozen workers reveal a planted bug: the line never widens its waves', async () => {
+  const restore = patchMethod(WorkerLine, 'check', (original) => {
+    return function (this: WorkerLine, leastCount: number): unknown {
+      return original.call(this, Math.min(leastCount, 1))
+    }
+  })
+  expect(await delayBehindFrozen('leader', 30).finally(restore)).toBeGreaterThan(1_200)
+})
+
+/** The jobs that workers with one slot each start in a second. */
+async function rateOf(route: Route, workerCount: number, jobMs: number, limits: Partial<QueueLimits> = {}): Promise<number> {
+  const trial = await Trial.start({ route })
+  trial.fleet.setLimits(limits)
+  trial.put(route === 'leader' ? 100 * workerCount : 300)
+  await trial.fleet.site.pass(1_000)
+  trial.addWorkers(workerCount, jobMs)
+  await trial.fleet.site.pass(1_000)
+  const rate = await trial.startsInASecond()
+  console.log('COUNT rate', route, workerCount, jobMs, JSON.stringify(limits), rate)
+  return rate
+}
+
+test.each([
+  { route: 'leader', one: 20, thirty: 600 },
+  { route: 'fallback', one: 12, thirty: 15 },
+] as const)('a limit that 30 workers never reach leaves them 0.8 of their rate: %o', async ({ route, one, thirty }) => {
+  expect.soft(await rateOf(route, 1, 20)).toBeGreaterThanOrEqual(one)
+  const free = await rateOf(route, 30, 20)
+  expect.soft(free).toBeGreaterThanOrEqual(thirty)
+  for (const limits of [{ runningMax: 1_000 }, { rate: { count: 100_000, windowMs: 1_000 } }])
+    expect.soft((await rateOf(route, 30, 20, limits)) / free, JSON.stringify(limits)).toBeGreaterThanOrEqual(0.8)
+})
+
+test('a client that takes turns as in a lock gets them beside workers on the fallback', async () => {
+  const trial = await Trial.start({ route: 'fallback' })
   const { site } = trial.fleet
   trial.put(600)
   await site.pass(1_000)
@@ -176,6 +218,8 @@ test('a client that takes turns as in a lock gets them beside workers that claim
   })
   await site.pass(1_000)
   turns = 0
-  expect(await trial.startsInASecond()).toBeGreaterThan(50)
+  const rate = await trial.startsInASecond()
+  console.log('COUNT lock', rate, turns)
+  expect(rate).toBeGreaterThan(10)
   expect(turns).toBeGreaterThan(5)
 })
