@@ -8,7 +8,7 @@ import type * as Recipes from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
 import { parseAst } from 'vitest/node'
 import { TOP } from '../../support/recipe-table/roles.ts'
-import { RecipeFixture } from './recipe-fixture.ts'
+import { QUEUE_ROUTES, type QueueRoute, RecipeFixture } from './recipe-fixture.ts'
 
 const [SMALL, LARGE] = [30, 120]
 /** A cost that grows with the size would be four times as high. The margin is for binary searches. */
@@ -128,7 +128,7 @@ async function* choices(zk: ZooKeeper): AsyncGenerator {
   for await (const _ of provider.changes()) yield await provider.use(() => provider.choose())
 }
 
-const USES: readonly Use[] = [
+const QUEUE_USES: readonly Use[] = [
   ['put', 0.1, onEmpty(({ queue }) => queue.put('job'))],
   ['put with new and known keys', 0.1, onBacklog(({ queue }, index) => queue.put('job', key(4 * index)))],
   ['put with one key', 0.1, onEmpty(({ queue }) => queue.put('job', key(0)))],
@@ -175,7 +175,8 @@ const USES: readonly Use[] = [
   ['take', 2, onBacklog(({ queue }) => queue.take())],
   [
     'poll for more jobs than there are',
-    1,
+    // The leader logs a claim that comes too late, too. One more transaction creates the directory of claims.
+    1.01,
     async ({ queue, all }) => {
       await all((index) => index % 2 && queue.put('job'))
       return () => queue.poll()
@@ -189,6 +190,9 @@ const USES: readonly Use[] = [
   ['discard', 4, onFailed('discard')],
   ['process', 2.2, processWith({})],
   ['process with attemptsMax', 2.2, processWith({ attemptsMax: 3 })],
+]
+
+const OTHER_USES: readonly Use[] = [
   ['many locks', 4, onEmpty(({ zk }, index) => new recipes.Lock(zk, `${PATH}-${index}`).withLock(() => {}))],
   [
     'increment',
@@ -232,8 +236,8 @@ const USES: readonly Use[] = [
   ],
 ]
 
-function costsOf(prepare: Use[2], size: number) {
-  const lab = new RecipeFixture()
+function costsOf(prepare: Use[2], size: number, route: QueueRoute) {
+  const lab = new RecipeFixture(1, route)
   return lab.run(async () => {
     const { zk, link } = await lab.start({ sessionTimeoutMs: 60_000 })
     const all: Bulk['all'] = (call) => Promise.all(Array.from({ length: size }, (_, index) => call(index)))
@@ -248,16 +252,21 @@ function costsOf(prepare: Use[2], size: number) {
   })
 }
 
-test.each(USES)('%s: a call costs no more among many', async (_, transactionsMax, prepare) => {
-  const [small, large] = [await costsOf(prepare, SMALL), await costsOf(prepare, LARGE)]
+const USES = [
+  ...QUEUE_ROUTES.flatMap((route) => QUEUE_USES.map(([name, ...rest]) => [`${name}, ${route}`, ...rest, route] as const)),
+  ...OTHER_USES.map((use) => [...use, 'fallback'] as const),
+]
+
+test.each(USES)('%s: a call costs no more among many', async (_, transactionsMax, prepare, route) => {
+  const [small, large] = [await costsOf(prepare, SMALL, route), await costsOf(prepare, LARGE, route)]
   expect(small.steps).toBeGreaterThan(SMALL)
   expect.soft(large.transactions / LARGE, 'transactions of a call').toBeLessThanOrEqual(transactionsMax)
   for (const cost of ['steps', 'requests', 'bytes', 'transactions'] as const)
     expect.soft(large[cost] / LARGE, cost).toBeLessThanOrEqual((GROWTH_MAX * small[cost]) / SMALL)
 })
 
-test('a worker needs two round trips for each job of a backlog', async () => {
-  const [lab, stop, roundTripMs, starts] = [new RecipeFixture(), new AbortController(), 1_000, [] as number[]]
+test.each([['leader', 1], ['fallback', 2]] as const)('with the route %s, a job of a backlog takes %i round trips', async (route, count) => {
+  const [lab, stop, roundTripMs, starts] = [new RecipeFixture(1, route), new AbortController(), 1_000, [] as number[]]
   await lab.run(async () => {
     const { zk, link } = await lab.start({ sessionTimeoutMs: 60_000 })
     const queue = new recipes.FifoQueue(zk, PATH)
@@ -265,11 +274,11 @@ test('a worker needs two round trips for each job of a backlog', async () => {
     link.replyDelayMs = roundTripMs
     await queue.process(() => starts.push(lab.world.nowMs) === 4 && stop.abort(), { signal: stop.signal })
   })
-  expect(Math.round(((starts[3] ?? 0) - (starts[2] ?? 0)) / roundTripMs)).toBe(2)
+  expect(Math.round(((starts[3] ?? 0) - (starts[2] ?? 0)) / roundTripMs)).toBe(count)
 })
 
-test.each([key(1), LATER, {}])('a put takes no longer if one with %o follows it', async (options) => {
-  const [lab, roundTripMs] = [new RecipeFixture(), 1_000]
+test.each(QUEUE_ROUTES.flatMap((route) => [key(1), LATER, {}].map((options) => [options, route] as const)))('a put takes no longer if one with %o follows it: %s', async (options, route) => {
+  const [lab, roundTripMs] = [new RecipeFixture(1, route), 1_000]
   await lab.run(async () => {
     const { zk, link } = await lab.start({ sessionTimeoutMs: 60_000 })
     const queue = new recipes.FifoQueue(zk, PATH)

@@ -5,14 +5,14 @@ import { inspect } from 'node:util'
 import { isZooKeeperError } from '@tskeeper/client'
 import { type Role, type RunningRecipe, TOP, until } from '../../support/recipe-table/roles.ts'
 import type { RecipeFault } from './faults.ts'
-import { type Program, RecipeFixture, SESSION_MS } from './recipe-fixture.ts'
+import { type Program, type QueueRoute, RecipeFixture, SESSION_MS } from './recipe-fixture.ts'
 
 /** Writers keep these nodes for their next call. The cycles check that they do not pile up. */
 const BOOKKEEPING = /\/(_u_|receipts\/)/
 
 /** Lets the trouble strike at the first request, then at the second, until a trial ends before it. Returns the number of strikes. */
-export async function injectAtEachRequest(role: Role, fault: RecipeFault, seed = 1): Promise<number> {
-  const lab = new RecipeFixture(seed)
+export async function injectAtEachRequest(role: Role, fault: RecipeFault, seed = 1, route?: QueueRoute): Promise<number> {
+  const lab = new RecipeFixture(seed, route)
   for (let request = 1; ; request++) if ((await play(lab, role, fault, request)) < request) return request - 1
 }
 

@@ -10,6 +10,7 @@ import { injectAtEachRequest, injectAtOneRequest } from './fault-injection.ts'
 import { RECIPE_FAULTS, type RecipeFault } from './faults.ts'
 import { findLeaks } from './leak-check.ts'
 import { acceptedValues, fillAndDrain, LIMITS } from './limits.ts'
+import { QUEUE_ROUTES, RecipeFixture } from './recipe-fixture.ts'
 
 /** With this variable, every trouble strikes at every request, with so many seeds. */
 const SEEDS = process.env['TSKEEPER_RECIPE_SEEDS']
@@ -22,7 +23,11 @@ beforeAll(() => {
   return () => void (Error.stackTraceLimit = stackTraceLimit)
 })
 
-describe.each(Object.entries(RECIPE_TABLE))('%s', (name, { roles, queue, store }) => {
+const ROWS = Object.entries(RECIPE_TABLE).flatMap(([name, row]) =>
+  (row.queue === undefined ? [undefined] : QUEUE_ROUTES).map((route) => [route ? `${name}, ${route}` : name, name, row, route] as const),
+)
+
+describe.each(ROWS)('%s', (_, name, { roles, queue, store }, route) => {
   test('has a role', () => expect(roles).not.toEqual({}))
 
   describe.each(Object.entries(roles))('as %s', (_, role) => {
@@ -33,20 +38,20 @@ describe.each(Object.entries(RECIPE_TABLE))('%s', (name, { roles, queue, store }
       const request = 1 + ((5 * name.length + title.length) % 16)
       for (let seed = 1; seed <= Number(SEEDS ?? 1); seed++) {
         expect(
-          await (isThorough ? injectAtEachRequest(role, fault, seed) : injectAtOneRequest(role, fault, request)),
+          await (isThorough ? injectAtEachRequest(role, fault, seed, route) : injectAtOneRequest(role, fault, request, new RecipeFixture(1, route))),
         ).toBeGreaterThan(0)
       }
     })
 
     test('piles nothing up', { timeout: 60_000 + 500 * CYCLES }, async () => {
-      const growth = await findLeaks(role, CYCLES)
+      const growth = await findLeaks(role, CYCLES, route)
       expect(growth, growth.join('; ')).toEqual([])
     })
   })
 
   if (queue !== undefined) {
     test.each(Object.entries(LIMITS))('can be drained at %s', async (_, limit) => {
-      expect(await fillAndDrain(queue, limit)).toBeGreaterThanOrEqual(5)
+      expect(await fillAndDrain(queue, limit, route)).toBeGreaterThanOrEqual(5)
     })
   }
 

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { getHeapSpaceStatistics, promiseHooks, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import type { Role } from '../../support/recipe-table/roles.ts'
-import { type Program, RecipeFixture, SESSION_MS } from './recipe-fixture.ts'
+import { type Program, type QueueRoute, RecipeFixture, SESSION_MS } from './recipe-fixture.ts'
 
 type Cycle = (count: number) => Promise<unknown>
 type Routine = (role: Role, program: Program, lab: RecipeFixture) => Promise<Cycle | null>
@@ -46,12 +46,12 @@ function heapBytes(): number {
 }
 
 /** Returns a line for each thing that grows. */
-export async function findLeaks(role: Role, cycles: number): Promise<string[]> {
+export async function findLeaks(role: Role, cycles: number, route?: QueueRoute): Promise<string[]> {
   const growth: string[] = []
   const runs = Object.entries(ROUTINES).map(([name, routine]) => ({
     name,
     routine,
-    lab: new RecipeFixture(),
+    lab: new RecipeFixture(1, route),
     promises: [] as { count: number; promise: WeakRef<object> }[],
   }))
   for (const { name, routine, lab, promises } of runs) {

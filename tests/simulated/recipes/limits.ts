@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { schemaCodec } from '@tskeeper/recipes'
 import type { RecipeRow } from '../../support/recipe-table/recipe-table.ts'
 import type { Queue } from '../../support/recipe-table/roles.ts'
-import { RecipeFixture } from './recipe-fixture.ts'
+import { type QueueRoute, RecipeFixture } from './recipe-fixture.ts'
 
 export const LIMITS = {
   'a hard quota of nodes': (lab) => lab.setQuota(30, -1),
@@ -13,8 +13,8 @@ export const LIMITS = {
 } satisfies Record<string, (lab: RecipeFixture) => Promise<void>>
 
 /** Fills a queue until the server refuses. Another client then releases one job and processes all. Returns their number. */
-export function fillAndDrain(queue: Queue, limit: (lab: RecipeFixture) => Promise<void>): Promise<number> {
-  const lab = new RecipeFixture()
+export function fillAndDrain(queue: Queue, limit: (lab: RecipeFixture) => Promise<void>, route?: QueueRoute): Promise<number> {
+  const lab = new RecipeFixture(1, route)
   return lab.run(async () => {
     const [producer, { zk }] = [await lab.start(), await lab.start()]
     let [count, done] = [0, 0]

@@ -28,6 +28,11 @@ export const SESSION_MS = 1_000
 const ADDRESS = `${serverAddress(1)}:${CLIENT_PORT}`
 const QUOTA = `/zookeeper/quota${TOP}`
 const WAIT_TIMEOUT_MS = 120_000
+/** The server's free memory. With little, it is quickly filled, and has no room for a queue's index, so clients use the fallback. */
+const FREE_BYTES = { leader: 64 << 20, fallback: 3_000 }
+
+export type QueueRoute = keyof typeof FREE_BYTES
+export const QUEUE_ROUTES: readonly QueueRoute[] = ['leader', 'fallback']
 
 export interface Settings extends Pick<ClientOptions, 'renewSession' | 'retryWrites' | 'sessionTimeoutMs'> {
   /** The logger and the listeners always throw, and handlers do so at every other call. */
@@ -46,7 +51,7 @@ export class RecipeFixture {
   private deadlineMs = 0
   private machineCount = 0
 
-  constructor(seed = 1) {
+  constructor(seed = 1, route: QueueRoute = 'fallback') {
     this.world = new World(seed)
     const { network, nodes, clientMachine } = createVirtualServers(this.world, 1, {
       properties: { tickTime: '200', maxSessionTimeout: '60000', enforceQuota: 'true', '4lw.commands.whitelist': 'mntr' },
@@ -54,7 +59,7 @@ export class RecipeFixture {
     this.network = network
     this.node = nodes.at(0) as ServerNode
     this.node.isAlone = true
-    this.node.runtimeExtras = simulatedMemoryMeter(() => (this.isMemoryFull ? 0 : 3_000))
+    this.node.runtimeExtras = simulatedMemoryMeter(() => (this.isMemoryFull ? 0 : FREE_BYTES[route]))
     this.world.after(0, () => this.node.start())
     this.operatorAddress = clientMachine.address
     this.operator = new ZooKeeper(ADDRESS, { runtime: machineClientRuntime(clientMachine, network), logger: silentLogger })
@@ -134,9 +139,12 @@ export class RecipeFixture {
   /** Lets the server reach its memory limit, and uses up the free places of its tree. */
   async fillMemory(): Promise<void> {
     this.isMemoryFull = true
-    const create = (): Promise<string> => this.operator.create(`${TOP}/ballast-`, '', { mode: 'persistent-sequential' })
+    const create = (size = 0): Promise<string> =>
+      this.operator.create(`${TOP}/ballast-`, new Uint8Array(size), { mode: 'persistent-sequential' })
+    // The server measures its memory only after some megabytes.
+    for (let path: string | null = ''; path !== null;) path = await create(256 << 10).catch(() => null)
     for (let isFull = false; !isFull;) {
-      isFull = (await Promise.allSettled(Array.from({ length: 100 }, create))).some(({ status }) => status === 'rejected')
+      isFull = (await Promise.allSettled(Array.from({ length: 100 }, () => create()))).some(({ status }) => status === 'rejected')
     }
   }
 

@@ -32,9 +32,9 @@ type JobIndex = checks.queues.JobIndex
 /** A queue's entries, and the names of its claims, which the index gets only when it is used. `claims` is null if their directory is missing. */
 export type QueueListing = readonly [index: JobIndex, claims: readonly string[] | null]
 
-interface Listing {
-  readonly result: Promise<JobIndex>
-  next?: Promise<JobIndex>
+interface Listing<Result = unknown> {
+  readonly result: Promise<Result>
+  next?: Promise<Result>
 }
 
 /** The cached listings of long queues, by client and by path on the server. */
@@ -57,31 +57,40 @@ const WITHOUT_RETRY = { retry: retries.none }
 export async function readBacklog(zk: ZooKeeper, directory: string, signal: AbortSignal | null): Promise<JobIndex> {
   const view = viewOf(zk, directory)
   if (view !== undefined) return await unlessAborted(signal, view.read())
-  const lists = listsOfClient.get(rootClientOf(zk)) ?? new Map<string, Listing>()
-  listsOfClient.set(rootClientOf(zk), lists)
-  const key = zk.chroot + directory
-  const running = lists.get(key)
-  if (running !== undefined) {
-    // Wait for a new listing, because the one in progress may be older than this call.
-    running.next ??= Promise.allSettled([running.result]).then(() => readBacklog(zk, directory, null))
-    return await unlessAborted(signal, running.next)
-  }
-  const result = listDirectory(zk, directory, signal)
-    .then((names) => backlogOf(zk, directory, names))
-    .finally(() => lists.delete(key))
-  lists.set(key, { result })
-  return await result
+  const list = async () => backlogOf(zk, directory, await listDirectory(zk, directory, signal))
+  return await shareListing(zk, directory, signal, list, () => readBacklog(zk, directory, null))
 }
 
-export async function readListing(zk: ZooKeeper, queue: string, signal: AbortSignal | null): Promise<QueueListing> {
-  // Await both together. If both failed and were awaited in sequence, the second would be an unhandled rejection.
-  const [claims, index] = await Promise.all([
-    retryAcrossSessions(zk, signal, () => zk.children(`${queue}/${layouts.CLAIMS_DIRECTORY}`)).catch((error: unknown) =>
-      isZooKeeperError(error, 'NO_NODE') ? null : Promise.reject(error),
-    ),
-    readBacklog(zk, `${queue}/${layouts.ENTRIES_DIRECTORY}`, signal),
-  ])
-  return [index, claims]
+/** At least as new as the call. Concurrent callers may get the same object. */
+export function readListing(zk: ZooKeeper, queue: string, signal: AbortSignal | null): Promise<QueueListing> {
+  const directory = `${queue}/${layouts.CLAIMS_DIRECTORY}`
+  const list = async (): Promise<QueueListing> => {
+    // Await both together. If both failed and were awaited in sequence, the second would be an unhandled rejection.
+    const [claims, index] = await Promise.all([
+      retryAcrossSessions(zk, signal, () => zk.children(directory)).catch((error: unknown) =>
+        isZooKeeperError(error, 'NO_NODE') ? null : Promise.reject(error),
+      ),
+      readBacklog(zk, `${queue}/${layouts.ENTRIES_DIRECTORY}`, signal),
+    ])
+    return [index, claims]
+  }
+  return shareListing(zk, directory, signal, list, () => readListing(zk, queue, null))
+}
+
+/** Runs `list`, unless the directory is being listed. That listing may be older than the call, so then it waits for `listAgain`. */
+function shareListing<Result>(
+  zk: ZooKeeper,
+  directory: string,
+  signal: AbortSignal | null,
+  list: () => Promise<Result>,
+  listAgain: () => Promise<Result>,
+): Promise<Result> {
+  const [lists, key] = [listsOfClient.getOrInsertComputed(rootClientOf(zk), () => new Map()), zk.chroot + directory]
+  const running = lists.get(key) as Listing<Result> | undefined
+  if (running !== undefined) return unlessAborted(signal, (running.next ??= running.result.then(listAgain, listAgain)))
+  const result = list().finally(() => lists.delete(key))
+  lists.set(key, { result })
+  return result
 }
 
 /** Like `readBacklog`, with a promise that settles when the entries may have changed. Null if the directory is missing. */

@@ -1,12 +1,11 @@
 // The steps of a call whose servers have the extension for queues: the member says which jobs are free, and the leader claims them.
 
 import { isZooKeeperError, TransactionError } from '@tskeeper/client'
-import { checks, layouts, queues } from '../../client-internals.ts'
-import { ensureDirectory } from '../../nodes/directory.ts'
+import { type checks, queues } from '../../client-internals.ts'
 import { recheckIntervalMs } from '../../session/background-loop.ts'
 import type { EntryClaimer } from './entry-claimer.ts'
 import type { LinePlace } from './member-line.ts'
-import type { Chooser, NamedClaims, TakenQueue } from './named-claims.ts'
+import { type Chooser, type NamedClaims, prepareClaimsDirectory, type TakenQueue } from './named-claims.ts'
 import type { ConsumerSlots, ExtensionState, Finding, Step } from './taker-states.ts'
 
 type Outlook = checks.queues.Outlook
@@ -54,12 +53,10 @@ export class LeaderRoute {
   }
 
   async #claim(slots: ConsumerSlots, place: LinePlace | null, signal: AbortSignal): Promise<Step> {
-    const { zk, path, acl, extension } = this.#queue
+    const { extension } = this.#queue
     const { isolation } = slots
     const known = this.#outlook
-    // A worker that could not create it may still find it made by another. If not, the claim by name reports the cause.
-    if (known?.hasClaimsDirectory === false)
-      await ensureDirectory(zk, `${path}/${layouts.CLAIMS_DIRECTORY}`, acl, signal).catch(() => signal.throwIfAborted())
+    if (known?.hasClaimsDirectory === false) await prepareClaimsDirectory(this.#queue, signal)
     const count = countOf(slots)
     const risks = isolation === null ? [] : (known?.jobs ?? []).slice(0, count).map(({ risk }) => risk)
     const accepted = risks.filter((risk) => risk !== 0 && isolation?.reserve(risk))

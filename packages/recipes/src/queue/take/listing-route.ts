@@ -13,7 +13,7 @@ import { ClientWaitQueue, settlesWithin, type Waiter } from '../client-wait-queu
 import { isQuotaNearlyFull } from '../quota-reserve.ts'
 import { interruptionsOf } from './attempts.ts'
 import type { EntryClaimer } from './entry-claimer.ts'
-import type { Chooser, NamedClaims, NamedStep, TakenQueue } from './named-claims.ts'
+import { type Chooser, type NamedClaims, type NamedStep, prepareClaimsDirectory, type TakenQueue } from './named-claims.ts'
 import type { ConsumerSlots, Step } from './taker-states.ts'
 import { chooseFromListing, EntryProbe } from './work-probe.ts'
 
@@ -126,8 +126,10 @@ export class ListingRoute {
       for (const read = new Set<string>(); ;) {
         const choice = chooseFromListing(this.#queue, listing, terms, ({ name }) => known.get(name) ?? 0)
         for (const name of known.keys()) if (index.get(name) === undefined || index.isClaimed(name)) known.delete(name)
-        if (choice.jobs.length > 0 && claims === null && read.size === 0)
-          await this.#makeDirectory(this.#claims, signal).catch(() => signal.throwIfAborted())
+        if (choice.jobs.length > 0 && claims === null && read.size === 0) {
+          this.#unused.add(this.#claims)
+          await prepareClaimsDirectory(this.#queue, signal)
+        }
         const unread = terms.attemptsMax === 0 ? [] : choice.jobs.map(({ name }) => name).filter((name) => !read.has(name))
         if (unread.length === 0) return choice
         const counts = await Promise.all(unread.map((name) => interruptionsOf(zk, path, name, signal)))

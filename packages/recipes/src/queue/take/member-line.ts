@@ -9,6 +9,8 @@ import { settlesWithin } from '../client-wait-queue.ts'
 interface Line {
   /** In the order of their calls. */
   readonly places: Set<LinePlace>
+  /** The places that may not have been woken yet. Searching all for each call that leaves would take quadratic time. */
+  unwoken: IteratorObject<LinePlace>
   /** Null unless the client listens for the member's event. */
   stopListening: ((isLeaving: boolean) => void) | null
   /** Whether the member may have a place for this client. */
@@ -36,9 +38,9 @@ export class LinePlace implements Disposable {
   /** Call it before a look that may join the member's line, because the event can directly follow the reply. */
   listen(): void {
     const lines = linesOfClient.getOrInsertComputed(rootClientOf(this.#zk), () => new Map())
-    const fresh = (): Line => ({ places: new Set(), stopListening: null, mayBeKnown: false })
+    const fresh = (): Line => ({ places: new Set(), unwoken: [].values(), stopListening: null, mayBeKnown: false })
     const line = (this.#line ??= lines.getOrInsertComputed(this.#zk.chroot + this.#path, fresh))
-    line.places.add(this)
+    line.unwoken = line.places.add(this).values()
     this.#wokenBy = null
     line.stopListening ??= checks.hooksOf(this.#zk).listenInLine(this.#path, () => {
       line.stopListening = null
@@ -73,11 +75,8 @@ export class LinePlace implements Disposable {
     this.leave()
   }
 
-  static #wake({ places }: Line, count: number, by: 'member' | 'neighbour'): void {
-    for (const place of places
-      .values()
-      .filter((each) => each.#wokenBy === null)
-      .take(count)) {
+  static #wake({ unwoken }: Line, count: number, by: 'member' | 'neighbour'): void {
+    for (const place of unwoken.filter((each) => each.#wokenBy === null).take(count)) {
       place.#wokenBy = by
       place.#onWake()
     }

@@ -2,8 +2,8 @@
 // So does a worker whose servers have refused the leader's claims, because only these know what to do at a quota or with an odd ACL.
 
 import type { ZooKeeper } from '@tskeeper/client'
-import { type checks, queues } from '../../client-internals.ts'
-import { rootClientOf } from '../../nodes/directory.ts'
+import { type checks, layouts, queues } from '../../client-internals.ts'
+import { ensureDirectory, rootClientOf } from '../../nodes/directory.ts'
 import { unlessAborted, untilDoneOrAborted } from '../../session/cancellation.ts'
 import type { Waiter } from '../client-wait-queue.ts'
 import { parseEntryName } from '../entry-name.ts'
@@ -42,6 +42,19 @@ interface Calls {
 
 /** By path on the server. */
 const callsOfClient = new WeakMap<ZooKeeper, Map<string, Calls>>()
+
+/** How many of a choice's first jobs the calls that share it have tried to claim. */
+const passedOfChoice = new WeakMap<checks.queues.Choice, number>()
+/** By path on the server. */
+const creationsOfClient = new WeakMap<ZooKeeper, Map<string, Promise<unknown>>>()
+
+/** Tries to create the directory of claims, once for all concurrent calls. If that fails, the claim reports the cause. */
+export async function prepareClaimsDirectory({ zk, path, acl }: TakenQueue, signal: AbortSignal): Promise<void> {
+  const [creations, key] = [creationsOfClient.getOrInsertComputed(rootClientOf(zk), () => new Map()), zk.chroot + path]
+  const create = (): Promise<unknown> =>
+    Promise.allSettled([ensureDirectory(zk, `${path}/${layouts.CLAIMS_DIRECTORY}`, acl, signal)]).then(() => creations.delete(key))
+  await unlessAborted(signal, creations.getOrInsertComputed(key, create))
+}
 
 export class NamedClaims {
   readonly #queue: TakenQueue
@@ -95,7 +108,7 @@ export class NamedClaims {
     // A slot may be free because its job has just returned to the head of the queue, so choose from a state as new as the count.
     choice = (await choosing) ?? choice
     // With limits, only one of the client's calls can succeed at a time, and it must get the first job.
-    const open = admission === null ? choice.jobs.filter(({ name }) => !calls.claiming.has(name)) : choice.jobs
+    const open = admission === null ? nextJobs(choice, count, calls) : choice.jobs
     const names = open
       .slice(0, Math.min(count, admission?.count ?? count))
       .filter(({ risk }) => risk === 0 || isolation?.reserve(risk))
@@ -127,4 +140,14 @@ export class NamedClaims {
     // A smaller batch would lose the race for a fence just as often.
     else if (!isFenced) this.#batchMax = Math.ceil(count / 2)
   }
+}
+
+/** The next `count` jobs that no other call of the client claims, and one more if there is one. */
+function nextJobs(choice: checks.queues.Choice, count: number, { claiming }: Calls): checks.queues.Choice['jobs'] {
+  const open: checks.queues.Choice['jobs'][number][] = []
+  for (let at = passedOfChoice.get(choice) ?? 0, job; open.length <= count && (job = choice.jobs[at++]);) {
+    if (open.length === 0) passedOfChoice.set(choice, at - 1)
+    if (!claiming.has(job.name)) open.push(job)
+  }
+  return open
 }

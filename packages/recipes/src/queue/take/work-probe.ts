@@ -10,19 +10,30 @@ import { type QueueListing, readListing, retainQueueView, watchBacklog } from '.
 import { settlesWithin, type Waiter, type WorkProbe } from '../client-wait-queue.ts'
 import type { TakenQueue } from './named-claims.ts'
 
-/** The jobs that a worker with these terms would claim, if the pause and the limits allowed it. */
+/** By their terms. Many concurrent calls share a listing, and each would otherwise step over the jobs of all others. */
+const choicesOfListing = new WeakMap<QueueListing, Map<string, checks.queues.Choice>>()
+
+/** The jobs that a worker with these terms would claim if the pause and the limits allowed it, and maybe some of the next. */
 export function chooseFromListing(
   queue: TakenQueue,
-  [index, claims]: QueueListing,
+  listing: QueueListing,
   terms: checks.queues.WorkerTerms,
   interruptionsOf: checks.queues.KnownQueue['interruptionsOf'] = () => 0,
 ): checks.queues.Choice {
-  const [all, nowMs] = [Number.POSITIVE_INFINITY, queue.zk.runtime.clock.nowMs()]
-  index.setClaims(claims ?? [])
-  index.advance(nowMs, all)
+  const [[index, claims], all, nowMs] = [listing, Number.POSITIVE_INFINITY, queue.zk.runtime.clock.nowMs()]
   queue.terms.backlogSize = index.size
   queue.terms.keepPassedOver((name) => index.get(name) !== undefined)
-  return queues.chooseJobs({ index, interruptionsOf, scanMax: all }, { count: all }, { ...terms, nowMs })
+  const choose = (count: number): checks.queues.Choice => {
+    index.setClaims(claims ?? [])
+    index.advance(nowMs, all)
+    return queues.chooseJobs({ index, interruptionsOf, scanMax: all }, { count: all }, { ...terms, count, nowMs })
+  }
+  // A choice with risks also depends on the interruptions that its caller knows.
+  if (terms.attemptsMax > 0) return choose(terms.count)
+  const choices = choicesOfListing.getOrInsertComputed(listing, () => new Map())
+  // Calls that want similar numbers share a choice, too.
+  const count = 2 ** Math.ceil(Math.log2(terms.count))
+  return choices.getOrInsertComputed(JSON.stringify({ ...terms, count, nowMs: 0 }), () => choose(count))
 }
 
 export class EntryProbe implements WorkProbe {
