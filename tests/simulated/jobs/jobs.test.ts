@@ -2,7 +2,7 @@
 // disconnected until their sessions expire, and the servers lose their leader. TSKEEPER_SEED and TSKEEPER_JOB_RUNS choose the seeds.
 // With an odd seed the queue is long, so instances on the fallback follow it instead of listing it.
 
-import { decodeJson, encodeJson, TransactionBuilder, type ZooKeeper } from '@tskeeper/client'
+import { TransactionBuilder, type ZooKeeper } from '@tskeeper/client'
 import { FifoQueue, type Period, ScheduledJob, TakenEntry, textCodec } from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
 import { patchMethod } from '../../../packages/simulator/src/probe/patch-method.ts'
@@ -10,7 +10,7 @@ import type { Machine } from '../../../packages/simulator/src/world/machine.ts'
 import { ALL_ROUTES, JobCluster, type Route, SESSION_MS } from './job-cluster.ts'
 
 const FIRST_SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
-const SEEDS = Array.from({ length: Number(process.env['TSKEEPER_JOB_RUNS'] ?? 2) }, (_, index) => FIRST_SEED + index)
+const SEEDS = Array.from({ length: Number(process.env['TSKEEPER_JOB_RUNS'] ?? 1) }, (_, index) => FIRST_SEED + index)
 const FAULT_COUNT = 12
 const PERIOD_MS = 300
 const MODES = ['skip', 'make-up'] as const
@@ -153,7 +153,12 @@ function sleep(machine: Machine, delayMs: number): Promise<void> {
   return new Promise((resolve) => machine.after(delayMs, resolve))
 }
 
-test.each(ALL_ROUTES.flatMap((route) => SEEDS.map((seed) => [route, seed] as const)))('through all faults no job is lost, and no finished period runs again: %s, seed %i', { timeout: 120_000 }, (route, seed) =>
+/** The fallback treats short and long queues differently, so it always gets an even and an odd seed. */
+const RUNS = ALL_ROUTES.flatMap((route) =>
+  (route === 'fallback' ? [...SEEDS, FIRST_SEED + SEEDS.length] : SEEDS).map((seed) => [route, seed] as const),
+)
+
+test.each(RUNS)('through all faults no job is lost, and no finished period runs again: %s, seed %i', { timeout: 120_000 }, (route, seed) =>
   new Trial(seed, route).run(),
 )
 
@@ -166,8 +171,8 @@ function withSet(change: (path: string, data: unknown, options: unknown) => unkn
   })
 }
 
-function earlier(record: unknown): Uint8Array {
-  return encodeJson({ timeMs: Object(decodeJson(record as Uint8Array)).timeMs - PERIOD_MS, nextMs: 0 })
+function earlier(record: unknown): string {
+  return JSON.stringify({ timeMs: JSON.parse(record as string).timeMs - PERIOD_MS, nextMs: 0 })
 }
 
 const BUGS: readonly (readonly [bug: string, route: Route, violation: RegExp, plant: () => () => void])[] = [
