@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type Database, NodeField } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
+import { type Outlook, parseQueueRead, QUEUE_MARKER, type QueueReply } from '@tskeeper/protocol/queues'
 import { ByteReader, ByteWriter, ErrorCode, Op, readMultiHeader, readStat } from '@tskeeper/protocol/server'
 import { aclText, latin1Text, readAclText } from './transaction.ts'
 import { isModelledPath, type ModelNode, type TreeModel } from './tree-model.ts'
@@ -44,7 +45,9 @@ export interface CompletedRead {
 export function checkReadAgainstModel(model: TreeModel, read: CompletedRead): void {
   const { op, request, code, reply } = read
   if (op !== Op.multiRead) {
-    checkPart(model, read, op, request.readString() ?? '', code)
+    const path = request.readString() ?? ''
+    if (op === Op.exists && isQueueRead(request)) checkQueueRead(model, read, path)
+    else checkPart(model, read, op, path, code)
     return
   }
   if (code !== ErrorCode.OK) throw new Violation('reads equal the model', `${read.server} refuses a multiRead with ${code}`)
@@ -65,6 +68,40 @@ function checkPart(model: TreeModel, read: CompletedRead, op: number, path: stri
   // The usage of a new quota is empty until the server has counted the nodes.
   else if (quotaPath !== undefined && actual.data)
     checkEqual('reads equal the model', what, actual.data, quotaUsageText(model, quotaPath, read.zxid))
+}
+
+/** `request` is behind the path of an `exists`. */
+function isQueueRead(request: ByteReader): boolean {
+  request.readBoolean()
+  return request.remaining() >= 4 && request.readInt() === QUEUE_MARKER
+}
+
+/** Checks a member's index, and the claims in its reply. The workload's queue has no priorities, delays, limits or pause. */
+function checkQueueRead(model: TreeModel, { server, sessionId, request, zxid, code, reply }: CompletedRead, path: string): void {
+  const what = (): string => `${server} answers a read of the queue ${path} at ${hexText(zxid)} with`
+  checkEqual('reads equal the model', what, { code }, { code: ErrorCode.OK })
+  request.readInt()
+  readStat(reply)
+  const [read, result] = [parseQueueRead(request.readString() ?? ''), JSON.parse(reply.readString() ?? '') as QueueReply<unknown>]
+  if (typeof result === 'string') return
+  const names = model.children(path, zxid).map((child) => child.slice(path.length + 1))
+  if (read?.kind === 'size') checkEqual('reads equal the model', what, result.answer, names.length)
+  if (read?.kind !== 'look') return
+  const claimOf = (name: string): ModelNode | null => model.at(path.replace(/[^/]*$/, `taken/${name}`), zxid)
+  const free = names.filter((name) => claimOf(name) === null).sort((left, right) => sequenceOf(left) - sequenceOf(right))
+  const { size, jobs } = result.answer as Outlook
+  const due = { size: names.length, jobs: free.slice(0, read.terms.count) }
+  checkEqual('reads equal the model', what, { size, jobs: jobs.map(({ name }) => name) }, due)
+  for (let left = reply.readInt(); left > 0; left--) {
+    const [name, czxid] = [reply.readString() ?? '', reply.readLong()]
+    const [claim, entry] = [claimOf(name)?.stat, model.at(`${path}/${name}`, zxid)]
+    const actual = [sessionId, Number(czxid), latin1Text(reply.readBuffer()), readStat(reply)]
+    checkEqual('reads equal the model', what, actual, [claim?.ephemeralOwner, Number(claim?.czxid), entry?.data, entry?.stat])
+  }
+}
+
+function sequenceOf(name: string): number {
+  return Number(name.slice(-10))
 }
 
 interface Content extends Partial<ModelNode> {

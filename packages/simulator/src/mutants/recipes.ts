@@ -2,6 +2,7 @@
 
 import { type CreateOptions, retries, type ZooKeeper } from '@tskeeper/client'
 import { FifoQueue, LeaderLatch, Lock, type TakenEntry } from '@tskeeper/recipes'
+import { QueueIndexes } from '@tskeeper/server/internals'
 import { RecipeFactory, type WorkQueue } from '../workload/recipe-factory.ts'
 import { type Mutant, methodMutant } from './mutant.ts'
 
@@ -133,6 +134,14 @@ export const RECIPE_MUTANTS: readonly Mutant[] = [
       function (...[zk, path]: Parameters<RecipeFactory['queue']>): NaiveQueue {
         return new NaiveQueue(zk, path, true)
       },
+  ),
+  methodMutant(
+    'queue-index-keeps-names',
+    "a member's index keeps the entries and claims that are deleted",
+    [/^reads equal the model: .* a read of the queue/],
+    QueueIndexes,
+    'nodeRemoved',
+    () => () => {},
   ),
   methodMutant(
     'notices-posted-again',

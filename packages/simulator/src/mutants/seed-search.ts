@@ -96,6 +96,7 @@ export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...feat
   'selector-ignores-latches': [146, 'elections'],
   'value-in-container': [17, 'configuration'],
   'queue-without-claims': [140, 'queue'],
+  'queue-index-keeps-names': [140, 'queue'],
   'queue-deletes-first': [140, 'queue'],
   'notices-posted-again': [22, 'board', 'abandoned'],
   'resumes-without-history': [1286, 'tree-watch', 'few-outcomes', 'cut-client'],
