@@ -94,63 +94,62 @@ test('a burst of jobs wakes the idle workers together, and a steady stream waits
 })
 
 describe.each(ROUTES)('%s', (route) => {
-test.each([1, 8])('one worker with a concurrency of %i keeps the order', async (concurrency) => {
-  const trial = await Trial.start({ route })
-  trial.addWorkers(1, 5, { concurrency })
-  for (let count = 0; count < 10; count++, await trial.fleet.site.pass(300)) trial.put(5)
-  await trial.untilStarted(49)
-  expect(trial.overtakingsMax).toBe(0)
-})
+  test.each([1, 8])('one worker with a concurrency of %i keeps the order', async (concurrency) => {
+    const trial = await Trial.start({ route })
+    trial.addWorkers(1, 5, { concurrency })
+    for (let count = 0; count < 10; count++, await trial.fleet.site.pass(300)) trial.put(5)
+    await trial.untilStarted(49)
+    expect(trial.overtakingsMax).toBe(0)
+  })
 
-test('workers of a queue with a limit keep the order', async () => {
-  const trial = await Trial.start({ route })
-  trial.fleet.setLimits({ runningMax: 6 })
-  trial.put(100)
-  await trial.fleet.site.pass(1_000)
-  trial.addWorkers(12, 100)
-  await trial.untilStarted(99)
-  await trial.fleet.site.pass(100)
-  // The replies to simultaneous claims can pass each other on their way to different workers.
-  const claimed = trial.starts.toSorted((left, right) => Number(left.token - right.token)).map(({ job }) => job)
-  expect(claimed).toEqual([...Array(100).keys()])
-})
+  test('workers of a queue with a limit keep the order', async () => {
+    const trial = await Trial.start({ route })
+    trial.fleet.setLimits({ runningMax: 6 })
+    trial.put(100)
+    await trial.fleet.site.pass(1_000)
+    trial.addWorkers(12, 100)
+    await trial.untilStarted(99)
+    await trial.fleet.site.pass(100)
+    // The replies to simultaneous claims can pass each other on their way to different workers.
+    const claimed = trial.starts.toSorted((left, right) => Number(left.token - right.token)).map(({ job }) => job)
+    expect(claimed).toEqual([...Array(100).keys()])
+  })
 
-test('an urgent job overtakes a backlog that many workers share', async () => {
-  const trial = await Trial.start({ route, kind: 'PriorityQueue' })
-  trial.put(900)
-  await trial.fleet.site.pass(1_000)
-  trial.addWorkers(20, 20)
-  await trial.fleet.site.pass(1_000)
-  for (let job = 900; job < 905; job++) {
-    trial.put(1, 1)
-    expect(await trial.untilStarted(job)).toBeLessThan(10 * ROUND_TRIP_MS)
-  }
-})
+  test('an urgent job overtakes a backlog that many workers share', async () => {
+    const trial = await Trial.start({ route, kind: 'PriorityQueue' })
+    trial.put(900)
+    await trial.fleet.site.pass(1_000)
+    trial.addWorkers(20, 20)
+    await trial.fleet.site.pass(1_000)
+    for (let job = 900; job < 905; job++) {
+      trial.put(1, 1)
+      expect(await trial.untilStarted(job)).toBeLessThan(10 * ROUND_TRIP_MS)
+    }
+  })
 
-test.each([
-  { failure: 'kill', jobMs: 20 },
-  { failure: 'pause', jobMs: 20 },
-  { failure: 'pause', jobMs: 3_000 },
-] as const)('a waiter that fails does not keep the head of a backlog from busy workers: %o', async ({ failure, jobMs }) => {
-  const trial = await Trial.start({ route })
-  trial.addWorkers(1, jobMs)
-  await trial.fleet.site.pass(1_000)
-  trial.fleet.workers[0]?.machine[failure]()
-  await trial.fleet.site.pass(1_000)
-  trial.put(600)
-  await trial.fleet.site.pass(200)
-  trial.addWorkers(10, jobMs)
-  await trial.fleet.site.pass(1_200)
-  const jobs = trial.starts.map(({ job }) => job)
-  // The fallback starts one job in three round trips.
-  const headCount = route === 'fallback' ? 5 : jobMs > 1_000 ? 10 : 100
-  expect(jobs).toEqual(expect.arrayContaining([...Array(headCount).keys()]))
-})
+  test.each([
+    { failure: 'kill', jobMs: 20 },
+    { failure: 'pause', jobMs: 20 },
+    { failure: 'pause', jobMs: 3_000 },
+  ] as const)('a waiter that fails does not keep the head of a backlog from busy workers: %o', async ({ failure, jobMs }) => {
+    const trial = await Trial.start({ route })
+    trial.addWorkers(1, jobMs)
+    await trial.fleet.site.pass(1_000)
+    trial.fleet.workers[0]?.machine[failure]()
+    await trial.fleet.site.pass(1_000)
+    trial.put(600)
+    await trial.fleet.site.pass(200)
+    trial.addWorkers(10, jobMs)
+    await trial.fleet.site.pass(1_200)
+    const jobs = trial.starts.map(({ job }) => job)
+    // The fallback starts one job in three round trips.
+    const headCount = route === 'fallback' ? 5 : jobMs > 1_000 ? 10 : 100
+    expect(jobs).toEqual(expect.arrayContaining([...Array(headCount).keys()]))
+  })
 
-
-test.each([1, 8, 120])('%i frozen idle workers delay a job by at most 1.2 s', async (frozenCount) => {
-  expect(await delayBehindFrozen(route, frozenCount)).toBeLessThanOrEqual(1_200)
-})
+  test.each([1, 8, 120])('%i frozen idle workers delay a job by at most 1.2 s', async (frozenCount) => {
+    expect(await delayBehindFrozen(route, frozenCount)).toBeLessThanOrEqual(1_200)
+  })
 })
 
 /** The frozen workers have waited longest, on a queue that has long been empty. */

@@ -158,8 +158,10 @@ const RUNS = ALL_ROUTES.flatMap((route) =>
   (route === 'fallback' ? [...SEEDS, FIRST_SEED + SEEDS.length] : SEEDS).map((seed) => [route, seed] as const),
 )
 
-test.each(RUNS)('through all faults no job is lost, and no finished period runs again: %s, seed %i', { timeout: 120_000 }, (route, seed) =>
-  new Trial(seed, route).run(),
+test.each(RUNS)(
+  'through all faults no job is lost, and no finished period runs again: %s, seed %i',
+  { timeout: 120_000 },
+  (route, seed) => new Trial(seed, route).run(),
 )
 
 /** Changes the `set` operations of transactions. */
@@ -177,7 +179,8 @@ function earlier(record: unknown): string {
 
 const BUGS: readonly (readonly [bug: string, route: Route, violation: RegExp, plant: () => () => void])[] = [
   [
-    'a retry acknowledges the job', 'leader',
+    'a retry acknowledges the job',
+    'leader',
     /were lost/,
     () =>
       patchMethod(TakenEntry, 'retry', () => {
@@ -187,12 +190,14 @@ const BUGS: readonly (readonly [bug: string, route: Route, violation: RegExp, pl
       }),
   ],
   [
-    'producers do not notice each other', 'fallback',
+    'producers do not notice each other',
+    'fallback',
     /same key/,
     () => withSet((path, ...rest) => (path.endsWith('/receipts') ? [path, ''] : [path, ...rest])),
   ],
   [
-    'the record lags by a period', 'leader',
+    'the record lags by a period',
+    'leader',
     /ran again/,
     () => withSet((path, data, options) => [path, path.endsWith('/record') ? earlier(data) : data, options]),
   ],

@@ -17,9 +17,13 @@ async function limitedQueue(site: JobCluster, limits: Partial<QueueLimits>): Pro
   return prepared.at(0) as FifoQueue<string>
 }
 
-const ORDER_CASES = ROUTES.flatMap((route) => [1, 3].flatMap((workers) =>
-  [1, 4].flatMap((concurrency) => [Number.POSITIVE_INFINITY, 5].map((attemptsMax) => ({ route, workers, concurrency, attemptsMax }))),
-))
+const ORDER_CASES = ROUTES.flatMap((route) =>
+  [1, 3].flatMap((workers) =>
+    [1, 4].flatMap((concurrency) =>
+      [Number.POSITIVE_INFINITY, 5].map((attemptsMax) => ({ route, workers, concurrency, attemptsMax })),
+    ),
+  ),
+)
 
 test.each(ORDER_CASES)('with one running job, a job that returns at once is not overtaken: %o', async (each) => {
   const site = new JobCluster(each.workers + each.concurrency, { route: each.route })
@@ -45,17 +49,20 @@ test.each(ORDER_CASES)('with one running job, a job that returns at once is not 
   expect(finished).toEqual(jobs)
 })
 
-test.each(ROUTES.flatMap((route) => [HOUR_MS, -HOUR_MS].map((stepMs) => [stepMs, route] as const)))("a step of the servers' clock by %i ms costs a rate at most one window: %s", async (stepMs, route) => {
-  const site = new JobCluster(1, { route })
-  const queue = await limitedQueue(site, { rate: { count: 2, windowMs: 1_000 } })
-  let startedCount = 0
-  site.boot(site.addMachine(), (zk) => new FifoQueue(zk, '/jobs').process(() => void startedCount++))
-  // The last job leaves room in the window, so that the next claim needs no look at the servers' clock.
-  for (const total of [7, 14]) {
-    for (let count = 0; count < 7; count++) void queue.put('job')
-    // Three full windows, the one that the step may cost, and time for the requests.
-    await site.pass(4_500)
-    expect(startedCount).toBe(total)
-    for (const { machine } of site.nodes) machine.wallOffsetMs += stepMs
-  }
-})
+test.each(ROUTES.flatMap((route) => [HOUR_MS, -HOUR_MS].map((stepMs) => [stepMs, route] as const)))(
+  "a step of the servers' clock by %i ms costs a rate at most one window: %s",
+  async (stepMs, route) => {
+    const site = new JobCluster(1, { route })
+    const queue = await limitedQueue(site, { rate: { count: 2, windowMs: 1_000 } })
+    let startedCount = 0
+    site.boot(site.addMachine(), (zk) => new FifoQueue(zk, '/jobs').process(() => void startedCount++))
+    // The last job leaves room in the window, so that the next claim needs no look at the servers' clock.
+    for (const total of [7, 14]) {
+      for (let count = 0; count < 7; count++) void queue.put('job')
+      // Three full windows, the one that the step may cost, and time for the requests.
+      await site.pass(4_500)
+      expect(startedCount).toBe(total)
+      for (const { machine } of site.nodes) machine.wallOffsetMs += stepMs
+    }
+  },
+)

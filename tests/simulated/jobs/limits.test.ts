@@ -129,8 +129,10 @@ class Trial {
   }
 }
 
-test.each(ALL_ROUTES.flatMap((route) => SEEDS.map((seed) => [route, seed] as const)))('races, crashes and failovers exceed neither limit: %s, seed %i', { timeout: 120_000 }, (route, seed) =>
-  new Trial(seed, route).run(),
+test.each(ALL_ROUTES.flatMap((route) => SEEDS.map((seed) => [route, seed] as const)))(
+  'races, crashes and failovers exceed neither limit: %s, seed %i',
+  { timeout: 120_000 },
+  (route, seed) => new Trial(seed, route).run(),
 )
 
 /** Changes the write of the admissions in every transaction. */
@@ -174,17 +176,29 @@ function withOneNewClaim(data: unknown): Uint8Array {
 const BUGS: readonly (readonly [bug: string, route: Route, violation: RegExp, plant: () => () => void])[] = [
   ['claims have no fence', 'fallback', /above the/, () => withFence((fence) => ({ ...fence, version: -1 }))],
   [
-    'a batch counts as one claim', 'fallback',
+    'a batch counts as one claim',
+    'fallback',
     /above the rate/,
     () => withFence((fence) => ({ ...fence, data: withOneNewClaim(fence.data) })),
   ],
-  ['claims are counted before the fence is read', 'fallback', /above the maximum/, () => withAdmissions((_zk, _node, again) => again())],
   [
-    "workers' clocks date the claims", 'fallback',
+    'claims are counted before the fence is read',
+    'fallback',
+    /above the maximum/,
+    () => withAdmissions((_zk, _node, again) => again()),
+  ],
+  [
+    "workers' clocks date the claims",
+    'fallback',
     /above the rate/,
     () => withAdmissions((zk, { data, stat }) => ({ data, stat: { ...stat, mtime: zk.runtime.clock.nowMs() } satisfies Stat })),
   ],
-  ['the leader does not write the admissions', 'leader', /above the rate/, () => withLeaderClaims((parts) => parts.filter(({ op }) => op !== Op.setData))],
+  [
+    'the leader does not write the admissions',
+    'leader',
+    /above the rate/,
+    () => withLeaderClaims((parts) => parts.filter(({ op }) => op !== Op.setData)),
+  ],
   [
     'the leader counts only applied claims',
     'leader',

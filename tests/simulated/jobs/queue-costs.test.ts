@@ -93,7 +93,15 @@ const LOADS = {
     fromBacklog(options, workers, { rate: { count: 5, windowMs: 100 } }),
 }
 
-type Row = readonly [load: keyof typeof LOADS, route: Route, servers: number, workers: number, requests: number, transactions: number, events: number]
+type Row = readonly [
+  load: keyof typeof LOADS,
+  route: Route,
+  servers: number,
+  workers: number,
+  requests: number,
+  transactions: number,
+  events: number,
+]
 
 /** The last three columns are the most for each job. Transactions are the requests that are multis, whether they succeed or not. */
 const COSTS: readonly Row[] = [
@@ -124,12 +132,15 @@ const COSTS: readonly Row[] = [
   ['a job under a rate of 50 a second', 'fallback', 1, 4, 22, 2.3, 17],
 ]
 
-test.each(COSTS)('%s, route %s, %i servers, %i workers: at most %d requests, %d transactions and %d events', async (load, route, serverCount, workers, ...most) => {
-  const { requests, transactions, events } = await LOADS[load]({ route, serverCount }, workers)
-  expect.soft(requests, 'requests').toBeLessThanOrEqual(most[0])
-  expect.soft(transactions, 'transactions').toBeLessThanOrEqual(most[1])
-  expect.soft(events, 'events').toBeLessThanOrEqual(most[2])
-})
+test.each(COSTS)(
+  '%s, route %s, %i servers, %i workers: at most %d requests, %d transactions and %d events',
+  async (load, route, serverCount, workers, ...most) => {
+    const { requests, transactions, events } = await LOADS[load]({ route, serverCount }, workers)
+    expect.soft(requests, 'requests').toBeLessThanOrEqual(most[0])
+    expect.soft(transactions, 'transactions').toBeLessThanOrEqual(most[1])
+    expect.soft(events, 'events').toBeLessThanOrEqual(most[2])
+  },
+)
 
 /** The time in which the workers finish 200 jobs. Each has its own distance from the servers. */
 async function drainMs(route: Route, distancesMs: readonly number[]): Promise<number> {
@@ -144,139 +155,138 @@ async function drainMs(route: Route, distancesMs: readonly number[]): Promise<nu
 }
 
 describe.each(ROUTES)('%s', (route) => {
-test('a distant worker does not set the pace of the others', async () => {
-  const near = Array(8).fill(0)
-  expect((await drainMs(route, [150, ...near])) / (await drainMs(route, near))).toBeLessThan(1.3)
-})
+  test('a distant worker does not set the pace of the others', async () => {
+    const near = Array(8).fill(0)
+    expect((await drainMs(route, [150, ...near])) / (await drainMs(route, near))).toBeLessThan(1.3)
+  })
 
-test('idle workers only check their permissions, and neither they nor an empty poll write anything', async () => {
-  const fleet = await WorkerFleet.start(1, { route })
-  const counts = countTraffic(fleet)
-  let poller!: ZooKeeper
-  fleet.site.boot(fleet.site.addMachine(), (zk) => (poller = zk).connect())
-  for (let count = 0; count < 30; count++) fleet.addWorker(() => {})
-  await fleet.site.pass(1_500)
-  const lastZxid = (): number => Math.max(...fleet.site.nodes.map(({ view }) => view?.lastZxid ?? 0))
-  const before = lastZxid()
-  // On the fallback, a worker writes once, to join the wait queue.
-  if (route === 'leader') expect(before % 2 ** 32, 'the transactions that open sessions').toBe(32)
-  counts.requests = 0
-  await fleet.site.pass(LONG_SESSION_MS)
-  expect(counts.requests).toBeLessThanOrEqual(30 * 3)
-  const polled: unknown[] = []
-  for (const path of ['/jobs', '/unknown']) void new FifoQueue(poller, path).poll().then((entry) => polled.push(entry))
-  await fleet.site.pass(LONG_SESSION_MS)
-  expect([polled, lastZxid()]).toEqual([[null, null], before])
-})
+  test('idle workers only check their permissions, and neither they nor an empty poll write anything', async () => {
+    const fleet = await WorkerFleet.start(1, { route })
+    const counts = countTraffic(fleet)
+    let poller!: ZooKeeper
+    fleet.site.boot(fleet.site.addMachine(), (zk) => (poller = zk).connect())
+    for (let count = 0; count < 30; count++) fleet.addWorker(() => {})
+    await fleet.site.pass(1_500)
+    const lastZxid = (): number => Math.max(...fleet.site.nodes.map(({ view }) => view?.lastZxid ?? 0))
+    const before = lastZxid()
+    // On the fallback, a worker writes once, to join the wait queue.
+    if (route === 'leader') expect(before % 2 ** 32, 'the transactions that open sessions').toBe(32)
+    counts.requests = 0
+    await fleet.site.pass(LONG_SESSION_MS)
+    expect(counts.requests).toBeLessThanOrEqual(30 * 3)
+    const polled: unknown[] = []
+    for (const path of ['/jobs', '/unknown']) void new FifoQueue(poller, path).poll().then((entry) => polled.push(entry))
+    await fleet.site.pass(LONG_SESSION_MS)
+    expect([polled, lastZxid()]).toEqual([[null, null], before])
+  })
 
-test('with delayed jobs, idle workers do not list the queue for each new job', async () => {
-  const fleet = await WorkerFleet.start(1, { route, kind: 'DelayQueue' })
-  fleet.put('later', { delayMs: 3_600_000 })
-  await fleet.site.pass(1_000)
-  const counts = countTraffic(fleet)
-  for (let count = 0; count < 30; count++) fleet.addWorker(() => {})
-  await fleet.site.pass(1_500)
-  counts.lists = 0
-  for (let count = 0; count < 5; count++, await fleet.site.pass(1_010)) fleet.put(String(count))
-  expect(fleet.done.size).toBe(5)
-  // Advancing the wait queue takes about a dozen listings. A poll by each worker would add 60.
-  expect(counts.lists / 5).toBeLessThan(20)
-})
-
-test('workers that wait at a limit send no more requests than those that wait for delayed jobs', async () => {
-  const countRequests = async (limits: Partial<QueueLimits> | null): Promise<number> => {
-    const fleet = await WorkerFleet.start(1, { route, sessionMs: DEFAULT_SESSION_MS })
-    for (const job of 'abc') fleet.put(job, { delayMs: limits === null ? 3_600_000 : 0 })
-    fleet.setLimits(limits ?? {})
+  test('with delayed jobs, idle workers do not list the queue for each new job', async () => {
+    const fleet = await WorkerFleet.start(1, { route, kind: 'DelayQueue' })
+    fleet.put('later', { delayMs: 3_600_000 })
     await fleet.site.pass(1_000)
     const counts = countTraffic(fleet)
-    for (let count = 0; count < 3; count++)
-      fleet.addWorker((_job, _context, machine) => sleep(machine, limits?.rate ? 0 : 3_600_000), { concurrency: 2 })
-    await fleet.site.pass(3_000)
-    counts.requests = 0
-    await fleet.site.pass(30_000)
-    return counts.requests
-  }
-  const delayed = await countRequests(null)
-  for (const limits of [{ runningMax: 1 }, { rate: { count: 1, windowMs: 3_600_000 } }])
-    expect(await countRequests(limits)).toBeLessThanOrEqual(delayed)
-})
+    for (let count = 0; count < 30; count++) fleet.addWorker(() => {})
+    await fleet.site.pass(1_500)
+    counts.lists = 0
+    for (let count = 0; count < 5; count++, await fleet.site.pass(1_010)) fleet.put(String(count))
+    expect(fleet.done.size).toBe(5)
+    // Advancing the wait queue takes about a dozen listings. A poll by each worker would add 60.
+    expect(counts.lists / 5).toBeLessThan(20)
+  })
 
-test.each([{ runningMax: 1 }, { rate: { count: 1, windowMs: 5_000 } }])(
-  'a worker that rests at the limit %j still passes a frozen one within 1.2 s',
-  async (limits) => {
-    const fleet = await WorkerFleet.start(1, { route, sessionMs: DEFAULT_SESSION_MS })
-    for (const job of 'ab') fleet.put(job)
-    fleet.setLimits(limits)
-    await fleet.site.pass(1_000)
-    const startsMs: number[] = []
-    const addWorker = () => fleet.addWorker((_job, _context, machine) => startsMs.push(fleet.nowMs) && sleep(machine, 5_000))
-    const first = addWorker()
-    await fleet.site.pass(500)
-    first.stop.abort()
-    const frozen = addWorker()
-    await fleet.site.pass(500)
-    addWorker()
-    frozen.machine.pause()
-    await fleet.until(() => startsMs.length === 2, 10_000, 'the frozen worker is not passed')
-    // The rest is for the round trips of the claim.
-    expect((startsMs[1] ?? 0) - (startsMs[0] ?? 0) - 5_000).toBeLessThan(1_300)
-  },
-)
+  test('workers that wait at a limit send no more requests than those that wait for delayed jobs', async () => {
+    const countRequests = async (limits: Partial<QueueLimits> | null): Promise<number> => {
+      const fleet = await WorkerFleet.start(1, { route, sessionMs: DEFAULT_SESSION_MS })
+      for (const job of 'abc') fleet.put(job, { delayMs: limits === null ? 3_600_000 : 0 })
+      fleet.setLimits(limits ?? {})
+      await fleet.site.pass(1_000)
+      const counts = countTraffic(fleet)
+      for (let count = 0; count < 3; count++)
+        fleet.addWorker((_job, _context, machine) => sleep(machine, limits?.rate ? 0 : 3_600_000), { concurrency: 2 })
+      await fleet.site.pass(3_000)
+      counts.requests = 0
+      await fleet.site.pass(30_000)
+      return counts.requests
+    }
+    const delayed = await countRequests(null)
+    for (const limits of [{ runningMax: 1 }, { rate: { count: 1, windowMs: 3_600_000 } }])
+      expect(await countRequests(limits)).toBeLessThanOrEqual(delayed)
+  })
 
-test('after five quiet minutes, one more delayed job makes no idle worker download the others', async () => {
-  const fleet = await WorkerFleet.start(1, { route })
-  for (let count = 0; count < 200; count++) fleet.put('later', { delayMs: 3_600_000 })
-  await fleet.site.pass(1_000)
-  const counts = countTraffic(fleet)
-  for (let count = 0; count < 3; count++) fleet.addWorker(() => {})
-  await fleet.site.pass(300_000)
-  counts.bytes = 0
-  fleet.put('later', { delayMs: 3_600_000 })
-  await fleet.site.pass(3_000)
-  // A list has about 100 bytes for each job.
-  expect(counts.bytes).toBeLessThan(200 * 50)
-})
+  test.each([{ runningMax: 1 }, { rate: { count: 1, windowMs: 5_000 } }])(
+    'a worker that rests at the limit %j still passes a frozen one within 1.2 s',
+    async (limits) => {
+      const fleet = await WorkerFleet.start(1, { route, sessionMs: DEFAULT_SESSION_MS })
+      for (const job of 'ab') fleet.put(job)
+      fleet.setLimits(limits)
+      await fleet.site.pass(1_000)
+      const startsMs: number[] = []
+      const addWorker = () => fleet.addWorker((_job, _context, machine) => startsMs.push(fleet.nowMs) && sleep(machine, 5_000))
+      const first = addWorker()
+      await fleet.site.pass(500)
+      first.stop.abort()
+      const frozen = addWorker()
+      await fleet.site.pass(500)
+      addWorker()
+      frozen.machine.pause()
+      await fleet.until(() => startsMs.length === 2, 10_000, 'the frozen worker is not passed')
+      // The rest is for the round trips of the claim.
+      expect((startsMs[1] ?? 0) - (startsMs[0] ?? 0) - 5_000).toBeLessThan(1_300)
+    },
+  )
 
-test('a put with a key costs few requests and failed transactions among 50 producers', async () => {
-  const fleet = await WorkerFleet.start(1, { route })
-  await fleet.site.pass(1_000)
-  const [counts, paths] = [countTraffic(fleet), new Set<unknown>()]
-  for (let producer = 0; producer < 50; producer++) {
-    fleet.site.boot(fleet.site.addMachine(), async (zk) => {
-      for (const job of 'abcd') paths.add(await new FifoQueue(zk, '/jobs').put(job, { deduplicationKey: job + producer }))
-    })
-  }
-  await fleet.until(() => paths.size === 200, 60_000, 'the jobs are not put')
-  expect(counts.requests / 200).toBeLessThan(route === 'leader' ? 5 : 25)
-  expect(counts.transactions / 200 - 1).toBeLessThan(route === 'leader' ? 0.5 : 4)
-})
-
-test.each([1, 10, 40])(
-  'a put with a key gets its turn beside one producer that never rests, %i ms from the servers',
-  async (delayMs) => {
+  test('after five quiet minutes, one more delayed job makes no idle worker download the others', async () => {
     const fleet = await WorkerFleet.start(1, { route })
-    const counts = { busy: 0, occasional: 0 }
-    let overtakingsMax = 0
-    for (const name of ['busy', 'occasional'] as const) {
-      const machine = fleet.site.addMachine()
-      fleet.site.distance(machine, delayMs)
-      fleet.site.boot(machine, async (zk) => {
-        for (const queue = new FifoQueue(zk, '/jobs'); ; counts[name] += 1) {
-          if (name === 'occasional') await sleep(machine, fleet.upTo(20 * delayMs))
-          const before = counts.busy
-          await queue.put('job', { deduplicationKey: name + counts[name] })
-          overtakingsMax = Math.max(overtakingsMax, counts.busy - before)
-        }
+    for (let count = 0; count < 200; count++) fleet.put('later', { delayMs: 3_600_000 })
+    await fleet.site.pass(1_000)
+    const counts = countTraffic(fleet)
+    for (let count = 0; count < 3; count++) fleet.addWorker(() => {})
+    await fleet.site.pass(300_000)
+    counts.bytes = 0
+    fleet.put('later', { delayMs: 3_600_000 })
+    await fleet.site.pass(3_000)
+    // A list has about 100 bytes for each job.
+    expect(counts.bytes).toBeLessThan(200 * 50)
+  })
+
+  test('a put with a key costs few requests and failed transactions among 50 producers', async () => {
+    const fleet = await WorkerFleet.start(1, { route })
+    await fleet.site.pass(1_000)
+    const [counts, paths] = [countTraffic(fleet), new Set<unknown>()]
+    for (let producer = 0; producer < 50; producer++) {
+      fleet.site.boot(fleet.site.addMachine(), async (zk) => {
+        for (const job of 'abcd') paths.add(await new FifoQueue(zk, '/jobs').put(job, { deduplicationKey: job + producer }))
       })
     }
-    await fleet.until(() => counts.occasional > 40, 600_000, 'the jobs are not put')
-    // The occasional producer rests for ten round trips on average, in which the other can make as many puts.
-    expect(counts.busy).toBeLessThan(route === 'leader' ? 600 : 300)
-    expect(overtakingsMax).toBeLessThan(20)
-  },
-)
+    await fleet.until(() => paths.size === 200, 60_000, 'the jobs are not put')
+    expect(counts.requests / 200).toBeLessThan(route === 'leader' ? 5 : 25)
+    expect(counts.transactions / 200 - 1).toBeLessThan(route === 'leader' ? 0.5 : 4)
+  })
 
+  test.each([1, 10, 40])(
+    'a put with a key gets its turn beside one producer that never rests, %i ms from the servers',
+    async (delayMs) => {
+      const fleet = await WorkerFleet.start(1, { route })
+      const counts = { busy: 0, occasional: 0 }
+      let overtakingsMax = 0
+      for (const name of ['busy', 'occasional'] as const) {
+        const machine = fleet.site.addMachine()
+        fleet.site.distance(machine, delayMs)
+        fleet.site.boot(machine, async (zk) => {
+          for (const queue = new FifoQueue(zk, '/jobs'); ; counts[name] += 1) {
+            if (name === 'occasional') await sleep(machine, fleet.upTo(20 * delayMs))
+            const before = counts.busy
+            await queue.put('job', { deduplicationKey: name + counts[name] })
+            overtakingsMax = Math.max(overtakingsMax, counts.busy - before)
+          }
+        })
+      }
+      await fleet.until(() => counts.occasional > 40, 600_000, 'the jobs are not put')
+      // The occasional producer rests for ten round trips on average, in which the other can make as many puts.
+      expect(counts.busy).toBeLessThan(route === 'leader' ? 600 : 300)
+      expect(overtakingsMax).toBeLessThan(20)
+    },
+  )
 })
 
 test('producers in the wait queue leave gaps for one that only races, as those of earlier releases do', async () => {

@@ -1,7 +1,15 @@
 // The workers of one queue in virtual time, and a check that they keep working.
 
 import type { ZooKeeper } from '@tskeeper/client'
-import { DelayQueue, FifoQueue, type JobContext, PriorityQueue, type ProcessOptions, type QueueLimits, textCodec } from '@tskeeper/recipes'
+import {
+  DelayQueue,
+  FifoQueue,
+  type JobContext,
+  PriorityQueue,
+  type ProcessOptions,
+  type QueueLimits,
+  textCodec,
+} from '@tskeeper/recipes'
 import type { Machine } from '../../../packages/simulator/src/world/machine.ts'
 import { type ClusterOptions, JobCluster } from './job-cluster.ts'
 

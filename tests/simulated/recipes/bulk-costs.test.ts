@@ -265,7 +265,10 @@ test.each(USES)('%s: a call costs no more among many', async (_, transactionsMax
     expect.soft(large[cost] / LARGE, cost).toBeLessThanOrEqual((GROWTH_MAX * small[cost]) / SMALL)
 })
 
-test.each([['leader', 1], ['fallback', 2]] as const)('with the route %s, a job of a backlog takes %i round trips', async (route, count) => {
+test.each([
+  ['leader', 1],
+  ['fallback', 2],
+] as const)('with the route %s, a job of a backlog takes %i round trips', async (route, count) => {
   const [lab, stop, roundTripMs, starts] = [new RecipeFixture(1, route), new AbortController(), 1_000, [] as number[]]
   await lab.run(async () => {
     const { zk, link } = await lab.start({ sessionTimeoutMs: 60_000 })
@@ -277,21 +280,24 @@ test.each([['leader', 1], ['fallback', 2]] as const)('with the route %s, a job o
   expect(Math.round(((starts[3] ?? 0) - (starts[2] ?? 0)) / roundTripMs)).toBe(count)
 })
 
-test.each(QUEUE_ROUTES.flatMap((route) => [key(1), LATER, {}].map((options) => [options, route] as const)))('a put takes no longer if one with %o follows it: %s', async (options, route) => {
-  const [lab, roundTripMs] = [new RecipeFixture(1, route), 1_000]
-  await lab.run(async () => {
-    const { zk, link } = await lab.start({ sessionTimeoutMs: 60_000 })
-    const queue = new recipes.FifoQueue(zk, PATH)
-    await queue.put('creates the queue')
-    link.replyDelayMs = roundTripMs
-    const roundTripsOfPut = async () => {
-      const startMs = lab.world.nowMs
-      // The first is sent at once, so only the second can share a batch.
-      await Promise.all([queue.put('first'), queue.put('second')])
-      return Math.round((lab.world.nowMs - startMs) / roundTripMs)
-    }
-    const alone = await roundTripsOfPut()
-    const [followed] = await Promise.all([roundTripsOfPut(), queue.put('third', options)])
-    expect(followed).toBe(alone)
-  })
-})
+test.each(QUEUE_ROUTES.flatMap((route) => [key(1), LATER, {}].map((options) => [options, route] as const)))(
+  'a put takes no longer if one with %o follows it: %s',
+  async (options, route) => {
+    const [lab, roundTripMs] = [new RecipeFixture(1, route), 1_000]
+    await lab.run(async () => {
+      const { zk, link } = await lab.start({ sessionTimeoutMs: 60_000 })
+      const queue = new recipes.FifoQueue(zk, PATH)
+      await queue.put('creates the queue')
+      link.replyDelayMs = roundTripMs
+      const roundTripsOfPut = async () => {
+        const startMs = lab.world.nowMs
+        // The first is sent at once, so only the second can share a batch.
+        await Promise.all([queue.put('first'), queue.put('second')])
+        return Math.round((lab.world.nowMs - startMs) / roundTripMs)
+      }
+      const alone = await roundTripsOfPut()
+      const [followed] = await Promise.all([roundTripsOfPut(), queue.put('third', options)])
+      expect(followed).toBe(alone)
+    })
+  },
+)

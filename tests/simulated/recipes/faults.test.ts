@@ -24,7 +24,9 @@ beforeAll(() => {
 })
 
 const ROWS = Object.entries(RECIPE_TABLE).flatMap(([name, row]) =>
-  (row.queue === undefined ? [undefined] : QUEUE_ROUTES).map((route) => [route ? `${name}, ${route}` : name, name, row, route] as const),
+  (row.queue === undefined ? [undefined] : QUEUE_ROUTES).map(
+    (route) => [route ? `${name}, ${route}` : name, name, row, route] as const,
+  ),
 )
 
 describe.each(ROWS)('%s', (_, name, { roles, queue, store }, route) => {
@@ -38,7 +40,9 @@ describe.each(ROWS)('%s', (_, name, { roles, queue, store }, route) => {
       const request = 1 + ((5 * name.length + title.length) % 16)
       for (let seed = 1; seed <= Number(SEEDS ?? 1); seed++) {
         expect(
-          await (isThorough ? injectAtEachRequest(role, fault, seed, route) : injectAtOneRequest(role, fault, request, new RecipeFixture(1, route))),
+          await (isThorough
+            ? injectAtEachRequest(role, fault, seed, route)
+            : injectAtOneRequest(role, fault, request, new RecipeFixture(1, route))),
         ).toBeGreaterThan(0)
       }
     })

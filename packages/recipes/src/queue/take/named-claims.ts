@@ -52,7 +52,9 @@ const creationsOfClient = new WeakMap<ZooKeeper, Map<string, Promise<unknown>>>(
 export async function prepareClaimsDirectory({ zk, path, acl }: TakenQueue, signal: AbortSignal): Promise<void> {
   const [creations, key] = [creationsOfClient.getOrInsertComputed(rootClientOf(zk), () => new Map()), zk.chroot + path]
   const create = (): Promise<unknown> =>
-    Promise.allSettled([ensureDirectory(zk, `${path}/${layouts.CLAIMS_DIRECTORY}`, acl, signal)]).then(() => creations.delete(key))
+    Promise.allSettled([ensureDirectory(zk, `${path}/${layouts.CLAIMS_DIRECTORY}`, acl, signal)]).then(() =>
+      creations.delete(key),
+    )
   await unlessAborted(signal, creations.getOrInsertComputed(key, create))
 }
 
