@@ -91,7 +91,7 @@ async function runInOrder(route: Route, seed: number, ending: 'release' | 'close
       // Each call of `poll` looks for itself, so more claims are on their way than a member would wake workers for.
       const entry = trial.upTo(1) < 0.9 ? await queue.poll() : await queue.take()
       if (entry === null) await sleep(machine, trial.upTo(10))
-      else if (trial.upTo(1) < 0.5) await entry.acknowledge().then(() => finished.add(entry.data))
+      else if (trial.upTo(1) < 0.5) await entry.acknowledge().then(() => finished.add(entry.path))
       else if (ending === 'release') await entry.release()
       else return await zk.close().then(() => void trial.site.world.after(0, () => boot(machine)))
     }
