@@ -23,7 +23,7 @@ export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...feat
   'gives-up-id-with-data': [4873, 'reused-address'],
   'one-server-ends-session': [193, 'reused-address'],
   'one-server-shows-restore': [1010, 'reused-address'],
-  'any-name-is-accepted': [63, 'neighbour'],
+  'any-name-is-accepted': [6238, 'neighbour'],
   'wrong-vote-order': [30, 'depose'],
   'same-epoch': [1, 'depose'],
   'leader-without-followers': [34, 'aimed', 'depose'],
