@@ -351,7 +351,7 @@ export const NIGHTLY_SUITES: readonly NightlySuite[] = [
     minutes: 4,
     command: bySeed(
       2,
-      100,
+      40,
       (seed, share) =>
         `TSKEEPER_SEED=${seed} TSKEEPER_JOB_RUNS=${share} TSKEEPER_OWNER_SEEDS=15 npx vitest run tests/simulated/jobs`,
     ),

@@ -13,7 +13,7 @@ import { ClientWaitQueue, settlesWithin, type Waiter } from '../client-wait-queu
 import { isQuotaNearlyFull } from '../quota-reserve.ts'
 import { interruptionsOf } from './attempts.ts'
 import type { EntryClaimer } from './entry-claimer.ts'
-import type { Chooser, NamedClaims, NamedStep, TakenQueue } from './named-claims.ts'
+import { type Chooser, type NamedClaims, type NamedStep, prepareClaimsDirectory, type TakenQueue } from './named-claims.ts'
 import type { ConsumerSlots, Step } from './taker-states.ts'
 import { chooseFromListing, EntryProbe } from './work-probe.ts'
 
@@ -79,16 +79,20 @@ export class ListingRoute {
     if (isQuotaNearlyFull(await unlessAborted(signal, this.#claimer.remainingQuota()))) return { finding: 'no space' }
     using waiter = await this.#waitQueue.join(this.#queue.acl, signal)
     const probe = new EntryProbe(this.#queue, waiter, signal)
+    let listing: Promise<QueueListing> | null = null
     for (let isBusy = isWorkPending, hasRivals = waiter.followsOthers; ; isBusy = true) {
       const place = await waiter.place(signal)
       if (place === null) return { finding: 'again' }
       hasRivals ||= place.ahead.length + place.behind.length > 0
       if (place.ahead.length === 0) {
-        const step = await this.#claimAsFirst(slots, waiter, signal)
+        const early = listing && (await this.#named.claim(this.#chooser(listing, signal), slots, waiter, signal))
+        const step = early === null || early.finding === 'none' ? await this.#claimAsFirst(slots, waiter, signal) : early
         // While several workers share a backlog, a claim outside the wait queue would only collide with theirs.
         return step.finding === 'free' && hasRivals ? { ...step, finding: 'rivals' } : step
       }
       await waiter.waitBehind(place.ahead, probe, isBusy, signal)
+      // All others wait for this turn, so the queue is listed in one round trip with the waiters.
+      listing = isWorkPending ? this.list(signal) : null
     }
   }
 
@@ -126,8 +130,10 @@ export class ListingRoute {
       for (const read = new Set<string>(); ;) {
         const choice = chooseFromListing(this.#queue, listing, terms, ({ name }) => known.get(name) ?? 0)
         for (const name of known.keys()) if (index.get(name) === undefined || index.isClaimed(name)) known.delete(name)
-        if (choice.jobs.length > 0 && claims === null && read.size === 0)
-          await this.#makeDirectory(this.#claims, signal).catch(() => signal.throwIfAborted())
+        if (choice.jobs.length > 0 && claims === null && read.size === 0) {
+          this.#unused.add(this.#claims)
+          await prepareClaimsDirectory(this.#queue, signal)
+        }
         const unread = terms.attemptsMax === 0 ? [] : choice.jobs.map(({ name }) => name).filter((name) => !read.has(name))
         if (unread.length === 0) return choice
         const counts = await Promise.all(unread.map((name) => interruptionsOf(zk, path, name, signal)))
