@@ -31,7 +31,7 @@ export class HeartbeatTimer {
     const { clock, timers } = this.deps.runtime
     this.beatMs = clock.monotonicMs()
     this.timer = timers.after(this.intervalMs, () => {
-      this.deps.journal?.recordDelay(clock.monotonicMs() - this.beatMs - this.intervalMs)
+      this.recordDelay()
       this.delayedMs = this.lastDelayMs()
       this.start()
       this.beat()
@@ -39,12 +39,19 @@ export class HeartbeatTimer {
   }
 
   stop(): void {
+    // After a pause, a closed link can end the role before the overdue timer fires.
+    if (this.timer !== null) this.recordDelay()
     this.timer?.cancel()
+    this.timer = null
   }
 
   /** Returns the monotonic time at which the last pause ended, or the current time if a heartbeat is overdue. */
   lastDelayMs(): number {
     const nowMs = this.deps.runtime.clock.monotonicMs()
     return nowMs - this.beatMs > this.intervalMs * LATE_BEATS ? nowMs : this.delayedMs
+  }
+
+  private recordDelay(): void {
+    this.deps.journal?.recordDelay(this.deps.runtime.clock.monotonicMs() - this.beatMs - this.intervalMs)
   }
 }

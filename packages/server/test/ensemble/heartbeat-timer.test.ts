@@ -19,3 +19,15 @@ test('a gap of more than three heartbeat intervals counts as a process pause', (
   timers.turn()
   expect(heartbeats.lastDelayMs()).toBe(lateMs)
 })
+
+test('a pause is recorded once if the role ends before the overdue heartbeat', () => {
+  const clock = new ManualClock()
+  const recordDelay = vi.fn<(delayMs: number) => void>()
+  const deps = { runtime: { clock, timers: new ManualTimers() }, journal: { recordDelay } }
+  const heartbeats = new HeartbeatTimer(deps, 100, () => {})
+  heartbeats.start()
+  clock.advance(6000)
+  heartbeats.stop()
+  heartbeats.stop()
+  expect(recordDelay.mock.calls).toEqual([[5900]])
+})
