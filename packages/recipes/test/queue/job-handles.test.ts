@@ -11,7 +11,7 @@ const PATH = '/jobs'
 const HOUR_MS = 3_600_000
 
 /** A client whose wall clock stands still, until `pass` moves it. */
-async function withClock(world: World): Promise<{ zk: ZooKeeper; beganMs: number; pass(durationMs: number): void }> {
+async function withClock(world: World): Promise<{ zk: ZooKeeper; beganMs: number; pass: (durationMs: number) => void }> {
   const { runtime } = await world.client()
   const beganMs = runtime.clock.nowMs() - 60_000
   let nowMs = beganMs
