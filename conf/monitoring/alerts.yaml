@@ -188,3 +188,32 @@ groups:
         annotations:
           summary: 'The data of {{ $labels.instance }} and its leader differ. Either may be damaged: run tskeeper doctor'
           runbook_url: docs/operating/runbook.md#tskeeperdatadiffer
+
+  # Servers do not export these metrics. A program does, with the code in docs/using/recipes.md#list-and-monitor-jobs.
+  - name: tskeeper-queues
+    rules:
+      - alert: TskeeperQueueStuck
+        # A pause does not silence it: short pauses that keep returning would then raise no alert at all.
+        expr: queue_oldest_age_seconds > 3600
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A job of {{ $labels.queue }} has been unfinished for {{ $value | humanizeDuration }}'
+          runbook_url: docs/operating/runbook.md#tskeeperqueuestuck
+      - alert: TskeeperQueuePaused
+        expr: queue_paused == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The queue {{ $labels.queue }} has been paused for half an hour'
+          runbook_url: docs/operating/runbook.md#tskeeperqueuepaused
+      - alert: TskeeperQueueFailing
+        # The minimum, unlike delta, also shows the failures that follow a requeue of older ones.
+        expr: queue_jobs{state="failed"} - min_over_time(queue_jobs{state="failed"}[1h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $value }} jobs of {{ $labels.queue }} have failed within an hour'
+          runbook_url: docs/operating/runbook.md#tskeeperqueuefailing

@@ -55,6 +55,9 @@ const work: Work = {
     await sleep(env.WORK_MS, undefined, { signal })
     logger.info('sent', { id })
   },
+  async archive({ id, sender }) {
+    logger.info('archived', { id, sender })
+  },
   async readInbox(inbox, signal) {
     logger.info('reading', { inbox })
     if (!signal.aborted) await once(signal, 'abort')

@@ -21,6 +21,7 @@ async function startSite() {
   await operator.create(SETTINGS, '{"sender":"operator","planEveryMs":10}', { withParents: true })
   const due: Mail[] = []
   const sent: string[] = []
+  const archived: string[] = []
   const readers = new Map<string, number>()
 
   function start(port: number, work: Partial<Work> = {}, options: Partial<Options> = {}) {
@@ -38,6 +39,7 @@ async function startSite() {
       {
         plan: async () => due.splice(0),
         send: async ({ id }, { sender }) => void sent.push(`${id} from ${sender}`),
+        archive: async ({ id, sender }) => void archived.push(`${id} from ${sender}`),
         readInbox: (inbox) => void readers.set(inbox, port),
         ...work,
       },
@@ -53,7 +55,7 @@ async function startSite() {
   }
 
   const order = (id: string): number => due.push({ id, to: 'customer@example.com' })
-  return { server, operator, start, order, sent, readers: () => [...readers.values()].sort() }
+  return { server, operator, start, order, sent, archived, readers: () => [...readers.values()].sort() }
 }
 
 test("instances share the inboxes, keep the operator's settings, and take over from one that stops", async () => {
@@ -79,13 +81,38 @@ test("the first instance limits the rate of mails, and later ones keep the opera
   expect((await mails.limits()).rate).toEqual(rate)
 })
 
-test('a mail that the provider wants later keeps its attempt, and an operator can send it now', async () => {
+test('a mail that is sent again after an expired session is archived once', async () => {
+  const { server, operator, start, order, archived } = await startSite()
+  const [mails, sent] = [new FifoQueue(operator, '/mailer/mails'), new FifoQueue(operator, '/mailer/sent')]
+  const send = vi.fn<Work['send']>().mockImplementationOnce(async (_mail, _settings, { path }) => {
+    const claim = await operator.get(path.replace('/entries/', '/taken/'))
+    await server.expireSession(claim.stat.ephemeralOwner)
+  })
+  start(8001, { send })
+  order('one')
+  await eventually(() => send).toHaveBeenCalledTimes(2)
+  await eventually(async () => [await mails.size(), await sent.size()]).toEqual([0, 0])
+  expect(archived).toEqual(['one from operator'])
+})
+
+test('a failure of the archive does not send the mail again', async () => {
+  const { start, order, sent } = await startSite()
+  const archive = vi.fn<Work['archive']>().mockRejectedValueOnce(new Error('the archive is down'))
+  start(8001, { archive })
+  order('one')
+  await eventually(() => archive.mock.calls.map(([, { attempt }]) => attempt)).toEqual([1, 2])
+  expect(sent).toEqual(['one from operator'])
+})
+
+test('a mail that the provider wants later pauses the queue and keeps its attempt, and an operator can send it now', async () => {
   const { operator, start, order } = await startSite()
   const mails = new FifoQueue(operator, '/mailer/mails')
   const send = vi.fn<Work['send']>().mockRejectedValueOnce(new GiveBackError({ delayMs: 3_600_000 }))
   start(8001, { send })
   order('one')
   await eventually(() => mails.jobCounts()).toMatchObject({ delayed: 1 })
+  expect(await mails.isPaused()).toBe(true)
+  await mails.resume()
   await mails.runNow(send.mock.calls[0]?.[2].id ?? null)
   await eventually(() => send.mock.calls.map(([, , { attempt }]) => attempt)).toEqual([1, 1])
 })
@@ -158,7 +185,7 @@ test.each(['pause', 'kill'] as const)('a shutdown ends after a %s of the server,
   for (const { problems } of [working, starting]) expect(problems()).toContain('the client is closed')
 })
 
-test('the program publishes first settings, sends mails, answers its health check, and ends at SIGTERM', async () => {
+test('the program publishes first settings, sends and archives mails, answers its health check, and ends at SIGTERM', async () => {
   await using server = await startServer()
   const main = fileURLToPath(new URL('main.ts', import.meta.url))
   const env = { ...process.env, SERVERS: server.connectString, ADDRESS: '127.0.0.1', PORT: '0', WORK_MS: '1' }
@@ -166,7 +193,7 @@ test('the program publishes first settings, sends mails, answers its health chec
   onTestFinished(() => void child.kill('SIGKILL'))
   let log = ''
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (log += chunk))
-  await eventually(() => log).toContain('"sent"')
+  await eventually(() => log).toContain('"archived"')
   const response = await fetch(/"url":"(.*?)"/.exec(log)?.[1] ?? '')
   expect([response.status, await response.json()]).toEqual([200, { problems: [] }])
   child.kill('SIGTERM')

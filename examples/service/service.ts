@@ -1,5 +1,5 @@
-// One instance of a mail service. The leader plans mails, every instance sends some of them, and each inbox has one reader.
-// This file has the coordination, and main.ts has the process and the work.
+// One instance of a mail service. The leader plans mails, every instance sends some of them and archives some, and each inbox
+// has one reader. This file has the coordination, and main.ts has the process and the work.
 
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -8,6 +8,7 @@ import {
   Configuration,
   type ConfigurationSubscription,
   FifoQueue,
+  GiveBackError,
   type JobContext,
   LeaderSelector,
   Partitioner,
@@ -20,8 +21,10 @@ import { z } from 'zod'
 
 const Settings = z.object({ sender: z.string(), planEveryMs: z.number().min(10).max(3_600_000) })
 const Mail = z.object({ id: z.string(), to: z.string() })
+const SentMail = Mail.extend({ sender: z.string() })
 export type Settings = z.infer<typeof Settings>
 export type Mail = z.infer<typeof Mail>
+export type SentMail = z.infer<typeof SentMail>
 
 const FIRST_SETTINGS: Settings = { sender: 'shop@example.com', planEveryMs: 1_000 }
 /** What the mail provider accepts from all instances together. `tskeeper queue /mailer/mails --rate` changes it. */
@@ -34,8 +37,13 @@ const CALL_MS = 5_000
 export interface Work {
   /** Returns the mails that are due. Only the leader calls it. */
   readonly plan: (signal: AbortSignal) => Promise<readonly Mail[]>
-  /** May run twice for one mail. If the provider asks to try later, throw `new GiveBackError({ delayMs })`, which costs no attempt. */
+  /**
+   * May run twice for one mail. If the provider asks to try later, throw `new GiveBackError({ delayMs })`. That costs no attempt, and
+   * all instances stop sending for so long.
+   */
   readonly send: (mail: Mail, settings: Settings, context: JobContext) => Promise<void>
+  /** The second stage, with one job for each sent mail. Its failures do not send the mail again. */
+  readonly archive: (mail: SentMail, context: JobContext) => Promise<void>
   readonly readInbox: ShardWork
 }
 
@@ -59,6 +67,7 @@ export class Service {
   readonly #configuration: Configuration<Settings>
   readonly #subscription: ConfigurationSubscription<Settings>
   readonly #mails: FifoQueue<Mail>
+  readonly #sent: FifoQueue<SentMail>
   #registration: Registration<null> | null = null
 
   constructor(options: Options, work: Work) {
@@ -76,6 +85,7 @@ export class Service {
     this.#configuration = new Configuration(this.#zk, '/mailer/settings', schemaCodec(Settings))
     this.#subscription = this.#configuration.subscribe()
     this.#mails = new FifoQueue(this.#zk, '/mailer/mails', { codec: schemaCodec(Mail), attemptsMax: 5 })
+    this.#sent = new FifoQueue(this.#zk, '/mailer/sent', { codec: schemaCodec(SentMail), attemptsMax: 5 })
   }
 
   /** The health check: empty if all is well. It sends no request, so it also answers during an outage. */
@@ -119,7 +129,7 @@ export class Service {
 
   #startParts(signal: AbortSignal): Promise<void>[] {
     const [zk, mails] = [this.#zk, this.#mails]
-    const { plan, send, readInbox } = this.#work
+    const { plan, archive, readInbox } = this.#work
     const { inboxes, logger } = this.#options
     const lead = async (term: AbortSignal): Promise<void> => {
       while (!term.aborted) {
@@ -139,9 +149,23 @@ export class Service {
     return [
       new LeaderSelector(zk, '/mailer/leader').leadUntilStopped(lead, { signal }),
       new Partitioner(zk, '/mailer/inboxes', inboxes, { onError: 'restart' }).run(readInbox, { signal }),
-      mails.process((mail, context) => send(mail, this.#settings, context), { concurrency: 4, timeoutMs: 30_000, signal }),
+      mails.process((mail, context) => this.#send(mail, context), { concurrency: 4, timeoutMs: 30_000, signal }),
+      this.#sent.process(archive, { concurrency: 4, timeoutMs: 30_000, signal }),
       logSettings(),
     ]
+  }
+
+  async #send(mail: Mail, context: JobContext): Promise<void> {
+    const settings = this.#settings
+    try {
+      await this.#work.send(mail, settings, context)
+    } catch (error) {
+      if (error instanceof GiveBackError && error.delayMs !== null)
+        await this.#mails.pause({ durationMs: error.delayMs, signal: context.signal })
+      throw error
+    }
+    // This commits with the mail's acknowledgement. After a crash in between, a plain `put` would archive the mail twice.
+    context.attachPut(this.#sent, { ...mail, sender: settings.sender })
   }
 
   /** Every wait has a limit. What a step leaves behind disappears with the session. */

@@ -13,7 +13,15 @@ interface Break {
   readonly findings: readonly string[]
 }
 
-export const BREAKS: readonly Break[] = []
+export const BREAKS: readonly Break[] = [
+  {
+    changelog: '`jobCounts` also returns `oldestAgeMs`',
+    check: 'examples',
+    findings: [
+      `the examples of recipes.md run in their order: AssertionError: expected [ 'I hold the lock, with token 7', 'report', 'job', 'shard', 'shard', 'shard', 'mail to ann@example.com', '1', 'waiting', 'sales true', 'queue_jobs{queue="/rebuilds",state="waiting"} 0`,
+    ],
+  },
+]
 
 export function listedFor(check: Check): string[] {
   return BREAKS.filter((each) => each.check === check).flatMap(({ findings }) => findings)

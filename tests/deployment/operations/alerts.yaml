@@ -155,3 +155,24 @@ tests:
           - { labels: '{alertname="TskeeperRequestsWait"}', value: 1 }
           - { labels: '{alertname="TskeeperClientsRefused"}', value: 1 }
           - { labels: '{alertname="TskeeperDataDiffer"}', value: 2 }
+
+  - name: a stuck, a paused and a failing queue are alerts, but a backlog, a short pause and old failures are not
+    interval: 1m
+    input_series:
+      - { series: 'queue_oldest_age_seconds{queue="/stuck"}', values: '0+60x120' }
+      - { series: 'queue_paused{queue="/stuck"}', values: '0x100 1x10 0x3 1x10' }
+      - { series: 'queue_paused{queue="/paused"}', values: '0x80 1x40' }
+      - { series: 'queue_jobs{queue="/failing", state="failed"}', values: '0x100 1x20' }
+      - { series: 'queue_jobs{queue="/failing-after-requeue", state="failed"}', values: '50x90 0x10 2x20' }
+      - { series: 'queue_oldest_age_seconds{queue="/well"}', values: '600x117 90000x2' }
+      - { series: 'queue_paused{queue="/well"}', values: '0x100 1x20' }
+      - { series: 'queue_jobs{queue="/well", state="waiting"}', values: '0+100x120' }
+      - { series: 'queue_jobs{queue="/well", state="failed"}', values: '0x10 7x90 3x20' }
+    promql_expr_test:
+      - expr: 'count by (alertname, queue) (ALERTS{alertstate="firing"})'
+        eval_time: 2h
+        exp_samples:
+          - { labels: '{alertname="TskeeperQueueStuck", queue="/stuck"}', value: 1 }
+          - { labels: '{alertname="TskeeperQueuePaused", queue="/paused"}', value: 1 }
+          - { labels: '{alertname="TskeeperQueueFailing", queue="/failing"}', value: 1 }
+          - { labels: '{alertname="TskeeperQueueFailing", queue="/failing-after-requeue"}', value: 1 }

@@ -14,9 +14,9 @@ const BUILD_TIMEOUT_MS = 600_000
 
 /**
  * Extracts a page's instructions: the commands that install and serve, a program, and the command that runs it. The program
- * begins after `skipped` blocks.
+ * is the blocks from `start` up to `end`.
  */
-function stepsOf(path: string, skipped = 0) {
+function stepsOf(path: string, start: number, end?: number) {
   const page = readFileSync(join(REPOSITORY, path), 'utf8')
   const block = codeBlocks(page, 'sh').find((code) => code.includes('npm install')) ?? ''
   const [, file = '', run = ''] = /`(\w+\.mts)`.*? run `(.+?)`/.exec(page) ?? []
@@ -24,12 +24,12 @@ function stepsOf(path: string, skipped = 0) {
     commands: block.replace(/ +#.*/g, '').trim().split('\n'),
     file,
     run,
-    program: codeBlocks(page, 'ts').slice(skipped).join('\n'),
+    program: codeBlocks(page, 'ts').slice(start, end).join('\n'),
   }
 }
 
 test.concurrent('a reader follows the README and the guide in an empty folder', { timeout: BUILD_TIMEOUT_MS }, async () => {
-  const [readme, guide] = [stepsOf('README.md'), stepsOf('docs/using/guide.md', 1)]
+  const [readme, guide] = [stepsOf('README.md', 0, 1), stepsOf('docs/using/guide.md', 1)]
   // Both pages have the same commands, so one installation tests both.
   expect(guide.commands).toEqual(readme.commands)
   using machine = new CleanMachine({ isOnline: true })

@@ -12,6 +12,8 @@ import * as recipes from '@tskeeper/recipes'
 import { startServer } from '@tskeeper/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { codeBlocks } from '../../support/documented-file.ts'
+import { createForRole, logIn } from '../../support/roles.ts'
+import { until } from '../../support/waiting.ts'
 
 const run = promisify(execFile)
 const root = fileURLToPath(new URL('../../../', import.meta.url))
@@ -45,6 +47,8 @@ declare const request: object, files: readonly { readonly name: string }[]
 declare function asLimits(value: unknown): { perSecond: number }
 declare function apply(limits: { perSecond: number } | undefined): void
 declare function call(address: string | null, port: number | null): Promise<void>
+declare function callApi(body: Uint8Array, options: { readonly signal: AbortSignal }): Promise<Response>
+declare function convert(file: string): Promise<string>
 declare function computeStep(): Promise<void>
 declare function consume(shard: string, options: { readonly signal: AbortSignal }): Promise<void>
 declare function draw(workers: object): void
@@ -172,6 +176,7 @@ test.for<[string, unknown[]]>([
       'shard',
       'shard',
       'mail to ann@example.com',
+      'convert report.pdf',
       '1',
       'waiting',
       'sales true',
@@ -181,9 +186,12 @@ test.for<[string, unknown[]]>([
         'queue_jobs{queue="/rebuilds",state="delayed"} 1',
         'queue_jobs{queue="/rebuilds",state="failed"} 0',
         'queue_oldest_waiting_seconds{queue="/rebuilds"} 0',
+        'queue_oldest_age_seconds{queue="/rebuilds"} 0',
+        'queue_paused{queue="/rebuilds"} 0',
       ].join('\n'),
       '100',
       'true',
+      'api',
       'step',
       '8',
       'call 10.0.0.7:8080',
@@ -206,6 +214,14 @@ test.for<[string, unknown[]]>([
     zk,
     writeReport: () => did('report'),
     runNextJob: () => did('job'),
+    convert: (file: string) => {
+      did(`convert ${file}`)
+      return file
+    },
+    callApi: () => {
+      did('api')
+      return new Response()
+    },
     computeStep: async () => did('step'),
     consume: () => (++shards < 3 ? console.log('shard') : did('shard')),
     sendMail: (to: string) => did(`mail to ${to}`),
@@ -214,6 +230,8 @@ test.for<[string, unknown[]]>([
   for (const [name, value] of Object.entries(given)) vi.stubGlobal(name, value)
   onTestFinished(() => void vi.unstubAllGlobals())
 
+  for (const path of ['/uploads', '/calls']) await new recipes.FifoQueue(zk, path).put('report.pdf')
+  await zk.create('/converted', '')
   const lines: string[] = []
   for (const code of modulesOf(`docs/using/${page}`).filter((each) => !ONLY_COMPILED.test(each))) {
     stop = new AbortController()
@@ -221,6 +239,40 @@ test.for<[string, unknown[]]>([
     lines.push(...(await printedBy(code, server.connectString, () => code.includes('for await') && stop.abort())))
   }
   expect(lines).toEqual(expected)
+})
+
+test("the README's pipeline passes a job through both stages", async () => {
+  await using server = await startServer()
+  const stop = new AbortController()
+  vi.stubGlobal('shutdown', stop.signal)
+  onTestFinished(() => void vi.unstubAllGlobals())
+  // The program ends at its first line instead of after its time.
+  const program = (modulesOf('README.md').find((code) => code.includes('attachPut')) ?? '')
+    .replace('127.0.0.1:2181', server.connectString)
+    .replace(/AbortSignal\.timeout\(.+?\)/, 'shutdown')
+  expect(await printedBy(program, server.connectString, () => stop.abort())).toEqual(['indexed the text of report.pdf'])
+})
+
+test("the recipe for a 429 pauses the queue and keeps the job's attempt, with a worker's least privilege", async () => {
+  await using server = await startServer({ properties: { 'acl.inherit': '/' } })
+  await using operator = await logIn(server, 'operator')
+  await using zk = await logIn(server, 'worker')
+  await createForRole(operator, '/calls', 'worker', 'cdr')
+  const calls = new recipes.FifoQueue(operator, '/calls', { codec: recipes.textCodec })
+  for (const job of ['first', 'second']) await calls.put(job)
+
+  const stop = new AbortController()
+  const callApi = vi.fn(() => new Response(null, { status: 429, headers: { 'retry-after': '3600' } }))
+  for (const [name, value] of Object.entries({ ...recipes, zk, callApi, shutdown: stop.signal })) vi.stubGlobal(name, value)
+  onTestFinished(() => void vi.unstubAllGlobals())
+  const recipe = modulesOf('docs/using/recipes.md').find((code) => code.includes('429')) ?? ''
+  const isGivenBack = until(async () => (await calls.jobCounts()).delayed === 1).finally(() => stop.abort())
+  await Promise.all([printedBy(recipe, server.connectString), isGivenBack])
+  expect([callApi.mock.calls.length, await calls.isPaused(), await calls.poll()]).toEqual([1, true, null])
+
+  await calls.resume()
+  for await (const { id } of calls.jobs('delayed')) await calls.runNow(id)
+  expect([(await calls.take()).attempt, (await calls.take()).attempt]).toEqual([1, 1])
 })
 
 test('the example of the option auth logs in', async () => {

@@ -90,6 +90,10 @@ testSection('BullMQ', async (run, zk) => {
   await run('queue.pause', { queue })
   expect([await run('queue.isPaused', { queue }), await queue.poll()]).toEqual([true, null])
   await run('queue.resume', { queue })
+  await run('queue.rateLimit', { queue, durationMs: 3_600_000 })
+  expect(await queue.poll()).toBeNull()
+  await queue.resume()
+  expect((await run<recipes.ListedJob<string>>('your own', { queue, deduplicationKey: 'key' })).decode()).toBe('keyed')
   const id = recipes.jobIdOf(path)
   expect([await run('job.promote', { queue, id }), await run('getJob(', { queue, id })]).toMatchObject([
     true,
@@ -113,6 +117,19 @@ testSection('BullMQ', async (run, zk) => {
   await workUntil('new Worker', { queue, concurrency: 2, handler: (job: string) => done.push(job) }, () => done.length === 2)
   expect(done.sort()).toEqual(['keyed', 'plain'])
   expect(await counts()).toMatchObject({ waiting: 0, running: 0, delayed: 0, failed: 0 })
+
+  const [next, sinceMs] = [new recipes.FifoQueue(zk, '/next', { codec: recipes.textCodec }), Date.now()]
+  await queue.put('first stage')
+  const firstDueTimes: number[] = []
+  const chain = async (_: string, context: recipes.JobContext): Promise<void> => {
+    firstDueTimes.push(await run('job.timestamp', { context }))
+    await run('next.add', { context, next, data: 'second stage' })
+  }
+  await workUntil('new Worker', { queue, concurrency: 1, handler: chain }, async () => (await next.size()) === 1)
+  expect(firstDueTimes).toEqual([expect.toSatisfy((timeMs: number) => timeMs >= sinceMs && timeMs <= Date.now())])
+  const running = await next.take()
+  expect(await run('cancelJob', { queue: next, id: running.id })).toBe(true)
+  await until(() => running.signal.aborted)
 
   for (const priority of [2, 1]) await run('priority', { path: '/urgent/jobs', data: `priority ${priority}`, priority })
   const entry = await new recipes.PriorityQueue(zk, '/urgent/jobs').take()

@@ -275,10 +275,10 @@ abstract class Queue<T> implements TakeSide {
     return allFailures(this.#entries, options.signal)
   }
 
-  /** Counts the waiting, running, delayed and failed jobs. This client's clock decides which are due. */
+  /** Counts the waiting, running, delayed and failed jobs, and tells the age of the oldest. This client's clock decides which are due. */
   jobCounts(options?: PollOptions): Promise<JobCounts> {
     return withRecipeTimeout(clientOf(this), `counting the jobs of ${this.path}`, options, (signal) =>
-      // Concurrent calls share one count, because counting visits every job.
+      // Concurrent calls share one count, because in the fallback it needs the whole backlog.
       coalesceReads(this.#entries.zk, `count ${this.#entries.key}`, signal, (shared) => countJobs(this.#entries, shared)).then(
         ([counts]) => ({ ...counts }),
       ),
@@ -289,7 +289,7 @@ abstract class Queue<T> implements TakeSide {
    * Iterates over the jobs that are in a state when the iteration begins, without taking them. Delayed jobs come in the order of their due
    * times, and others in the queue's order. Jobs that end meanwhile are left out.
    *
-   * It reads all names, as `jobCounts` does, and then 32 payloads at a time. For pages, pass `limit` and `after`.
+   * It reads the names in pages, and 32 payloads at a time. For pages of your own, pass `limit` and `after`.
    */
   jobs(state: JobState, options: JobListOptions = {}): AsyncIterable<ListedJob<Job<T, Uint8Array>>> {
     return listJobs(this.#entries, state, options)
@@ -299,12 +299,13 @@ abstract class Queue<T> implements TakeSide {
    * Pauses the queue for all consumers until `resume`, also across restarts: `take` and `process` wait, and `poll` gives null. Jobs that run
    * or are being claimed finish. `put`, `cancel` and the queue `failed` go on. Does nothing if the queue is paused.
    *
-   * With `durationMs`, the pause ends by itself, by the servers' clock. It never shortens a longer one, or ends one without a duration. It
-   * is the node `<path>/_tskeeper_paused_for`, which workers of release 0.10.0 ignore. Extending it also needs `delete` on `<path>`.
+   * With `durationMs`, the pause ends by itself, by the servers' clock. It never shortens a longer one, or ends one without a duration.
+   * kazoo ignores both kinds, and workers of release 0.10.0 a timed one. The call refuses a path that is no queue, but a parent of queues.
    *
-   * The call refuses a path that is no queue, but a parent of queues. The pause is the node `<path>/_tskeeper_paused`, so it needs the permission `create` on `<path>`. The node gets the option `acl`, or else
-   * the ACL of `<path>` or its nearest ancestor. If this client cannot copy that ACL, the node is read-only for everyone. A consumer that may
-   * not read the node waits too, and notices its deletion within a third of the session timeout. kazoo ignores it.
+   * A pause is a node, so it needs the permission `create` on `<path>`, and extending a timed one also `delete` and `read`. The node gets
+   * the option `acl`, or else the ACL of `<path>` or its nearest ancestor. If this client cannot copy that ACL, the node is read-only for
+   * everyone. Our leader pauses consumers that may not read it, too. In the fallback, they notice `resume` within a third of the session
+   * timeout, and reject with `NO_AUTH` during a timed pause.
    *
    * After a lost reply, it rejects with `mayHaveBeenApplied` if another client may have resumed the queue since.
    *
@@ -331,10 +332,10 @@ abstract class Queue<T> implements TakeSide {
   /**
    * Limits the running jobs or the rate of the queue, for all consumers together and across restarts. A limit that is left out stays as it
    * is, and null removes it. Consumers wait before they claim a job, so a waiting job uses no slot, time limit or attempt. `poll` gives null
-   * at a limit. Jobs that run or are being claimed finish.
+   * at a limit. Jobs that run or are being claimed finish. Like `pause`, the call refuses to limit a parent of queues.
    *
    * `runningMax` counts claims, so a dead worker's jobs count until its session expires. `rate` counts claims in any window by the servers'
-   * clock, from the moment it is set. A step of that clock may add or cost one window. kazoo's workers ignore both limits; their
+   * clock, from the moment it is set, so leave headroom below a provider's limit. A step of that clock may add or cost one window. kazoo's workers ignore both limits; their
    * claims count toward `runningMax` only.
    *
    * The limits are the node `<path>/_tskeeper_limits`. Its ACL, quota and lost replies are those of `pause`. Setting a limit needs
@@ -344,7 +345,7 @@ abstract class Queue<T> implements TakeSide {
    *
    * Consumers count their claims in `<path>/_tskeeper_admissions`, which gets the queue's ACL. Without `acl.inherit`, the option
    * `acl` or the permission `admin`, it is as open as the claims, and any client can reset the rate or stall the queue. Consumers reject with
-   * `NO_AUTH` if they may not write it, or not read the limits. So the call refuses a limit with `NO_AUTH` if an entry of that ACL has `create` and `delete`, but
+   * `NO_AUTH` if they may not write it, and in the fallback if they may not read the limits. So the call refuses a limit with `NO_AUTH` if an entry of that ACL has `create` and `delete`, but
    * not `write`.
    *
    * ```ts
@@ -388,59 +389,42 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * entry since. Clients take each entry at least once: it disappears only when its consumer acknowledges it, and returns to its
  * old position if the consumer releases it or loses its session first. At any moment at most one living session has it. Clients get
  * the entries in the order in which the servers received them, except that jobs that keep failing take turns with the others (see
- * `TakenEntry.retry`). That holds strictly for a single consumer, and in a queue with limits. Otherwise consumers that want entries at the same
- * time form a wait queue and claim side by side: each skips as many entries as those ahead of it want, so a later entry can start first.
- * A new entry wakes the first waiter, although a newly arriving consumer may take the entry first. A waiter cannot block the others:
- * if it is dead or frozen, a consumer with a free slot takes its entries after at most 1.2 s and a few round trips.
+ * `TakenEntry.retry`). That holds strictly for a single consumer, and in a queue with limits. Otherwise a later entry can start first.
+ * Dead or frozen idle consumers delay an entry by at most 1.2 s and a few round trips. Writes that are attached to an entry
+ * (`TakenEntry.attachPut`) commit exactly once, with its acknowledgement.
  *
  * **Failure modes.** When the session expires before the answer to `put` arrives, and the entry is not there, the client cannot
  * know whether another client finished it or it was never added: `put` rejects with `mayHaveBeenApplied` (and `SESSION_EXPIRED`,
  * or how else the session ended). Put it again if the work is idempotent. Work may be done twice in any case, if a consumer loses
  * its session between the work and the acknowledgement. Make the work idempotent, or let the resource that it writes to check
  * `entry.fencingToken`. With several consumers, entries are finished in any order. A paused consumer learns that it lost its
- * entry from `entry.signal`, or when `acknowledge` rejects. A queue suits backlogs of up to 200,000 entries, and warns beyond that.
+ * entry from `entry.signal`, or when `acknowledge` rejects. A restore of a backup brings finished entries back.
  *
  * An entry that fails each time blocks a consumer that only releases it. Use `process`, set `attemptsMax`, or call `entry.retry` or
  * `entry.fail`.
  *
- * **Full queues.** Each claim is a node. So under a hard quota on nodes, producers leave the last three nodes free, for all
- * queues below it; a `put` into an empty queue leaves one. Each pause takes one of them, and limits that are set then take two, so four
- * such nodes can stop the other queues. While running jobs have the rest, `cancel`, `pause` and `setLimits` reject with `QUOTA_EXCEEDED`.
- * Under a quota on bytes a claim has no data, and servers with a full
- * memory reserve space for such empty nodes. Until there is space again, a failed job may lose its reason, and `retry` and `fail`
- * reject if the job's copy does not fit. `process` then goes on with other jobs, and another consumer may take that job before
- * its delay ends.
+ * **Full queues.** Each claim is a node, so under a hard quota producers leave the last three nodes free, and consumers can drain the
+ * queue. The manual's "Edge cases of the guarantees" has the exceptions, and the permissions that producers need for this.
  *
- * To leave nodes free, producers need two permissions:
+ * **Traffic.** A consumer asks the leader for as many entries as it has free slots, up to 64. Idle consumers write nothing: their server
+ * wakes as many as there is work for, and they look again three times per session timeout. Servers also answer counts, pages and
+ * lookups, so a client's traffic and memory do not grow with the backlog, which is tested up to a million entries.
  *
- * - Read in `/zookeeper/quota`. Without it they also stop batching.
- * - Delete below `<path>/receipts`. Each client exceeds a nearly full quota there once, to learn whether the servers enforce it.
- *   Other writes below the quota are refused for that moment.
+ * With Apache's servers and those of 0.10.0, clients use a fallback with the same guarantees. Consumers then claim in turns, about one batch
+ * in three round trips however many they are, so raise `concurrency`. Each client lists and watches the backlog, unless it only puts
+ * without keys. It warns beyond 200,000 entries, and rejects if the listing exceeds `maxReplyBytes`.
  *
- * The last nodes can be gone if producers race, you lower the quota, or other programs write below it. Then:
+ * **Layout**, below `<path>`:
  *
- * 1. Consumers delete empty directories and the producers' receipts. A `put` whose reply is lost just then may reject with
- *    `mayHaveBeenApplied`. kazoo's consumers cannot free quota.
- * 2. If that is not enough, they wait for the running jobs of this queue and its siblings.
- * 3. If no job runs, `take` and `process` reject. Raise the quota or delete nodes.
- *
- * **Traffic.** Consumers watch a queue that stays empty. Those that are not first also check their permission three times per session
- * timeout. While the queue has entries or is in use, they poll it once a second, and read the entries only if the unclaimed ones have
- * changed, or one has become due. Producers with keys that lose a race take turns in a wait queue of their own.
- *
- * A client that only puts, without keys, never reads the backlog. Any other client lists a queue of fewer than 100
- * jobs at each call. It lists a longer one twice, and then follows it with a persistent watch, which brings four events for each
- * job. The client drops the watch when more events have arrived since its last call than a new list would have names, plus 1,000.
- * It frees the memory, too, when it finds the queue empty or has neither used it nor waited for a job for four minutes. Servers before
- * ZooKeeper 3.6 have no persistent watches. They close the client's connection once when it asks for one, so other requests of that moment
- * get `CONNECTION_LOSS`. Each call then lists the queue.
- *
- * **Layout**: `<path>/entries/_c_<uuid>-entry-<rank of 15 digits>-<number>`, persistent; `<path>/taken/<same name>`, ephemeral,
- * while a client works on it; `<path>/waiting/...`, the nodes of a lock with `wants-<count>-` in their names, for waiting consumers; `<path>/receipts/<uuid>`, ephemeral, of a
- * client that has put an entry, next to such nodes for producers. With a delay and after `retry`, the entry's name starts with
- * `retry-<attempts>-<due time>-`. `<path>/failed` is another queue, with the reasons of its entries in `<path>/failed/reasons`. A
- * deduplication key stands before `entry-` in the name, as `key=<key>=`. A claim holds a UUID, and the client's `name` after a space.
- * `<path>/_tskeeper_paused`, persistent, exists during a pause, and `<path>/_tskeeper_limits` and `<path>/_tskeeper_admissions` while there are limits.
+ * | node | purpose |
+ * |---|---|
+ * | `entries/_c_<id>-entry-<rank of 15 digits>-<number>` | an entry. The id is a version 7 UUID with the time when it is first due. A key stands before `entry-`, as `key=<key>=`. With a delay and after `retry`, the name starts with `retry-<attempts>-<due time>-` |
+ * | `taken/<same name>` | its claim, ephemeral. It holds a UUID, and the client's `name` after a space |
+ * | `receipts/<uuid>` | ephemeral, of a client that has put an entry |
+ * | `failed` | another queue, with the reasons of its entries in `failed/reasons` |
+ * | `_tskeeper_paused`, `_tskeeper_paused_for` | a pause, and a timed one |
+ * | `_tskeeper_limits`, `_tskeeper_admissions` | the limits, and the recent claims |
+ * | `waiting/...`, `receipts/...-lock-<number>` | only in the fallback: consumers, and producers with keys, that wait for their turn |
  *
  * ```ts
  * const queue = new FifoQueue(zk, '/mails')

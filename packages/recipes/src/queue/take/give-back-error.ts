@@ -28,9 +28,12 @@ const OPTIONS = rules.options<GiveBackOptions>({
  * With `delayMs`, the job runs again after that time, as often as the handler asks. Meanwhile it takes turns with the other jobs.
  *
  * ```ts
- * await new FifoQueue(zk, '/hooks', { attemptsMax: 5 }).process(async (body) => {
+ * const hooks = new FifoQueue(zk, '/hooks', { attemptsMax: 5 })
+ * await hooks.process(async (body) => {
  *   const response = await fetch('https://example.com/hook', { method: 'POST', body })
- *   if (response.status === 429) throw new GiveBackError({ delayMs: 30_000 })
+ *   if (response.status !== 429) return
+ *   await hooks.pause({ durationMs: 30_000 }) // or the other jobs would be refused, too
+ *   throw new GiveBackError({ delayMs: 30_000 })
  * })
  * ```
  *
