@@ -239,6 +239,7 @@ test.for<[string, unknown[]]>([
     lines.push(...(await printedBy(code, server.connectString, () => code.includes('for await') && stop.abort())))
   }
   expect(lines).toEqual(expected)
+  if (page === 'recipes.md') expect(await new recipes.FifoQueue(zk, '/scans').size()).toBe(1)
 })
 
 test("the README's pipeline passes a job through both stages", async () => {

@@ -72,7 +72,7 @@ const PROPERTIES = { extendedTypesEnabled: true }
 
 test('each release before this one has a directory', () => {
   const changelog = readFileSync(new URL('../../../CHANGELOG.md', import.meta.url), 'utf8')
-  const [, ...released] = [...changelog.matchAll(/^## (\S+)/gm)].map(([, version]) => version)
+  const [, ...released] = [...changelog.matchAll(/^## (\d\S+)/gm)].map(([, version]) => version)
   expect(FORMATS.filter((format) => format !== 'format-1')).toEqual(released.reverse())
 })
 

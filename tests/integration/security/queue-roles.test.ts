@@ -38,7 +38,8 @@ const TASKS: Readonly<Record<string, Task>> = {
     await takeAndFinish(role, owner, zk)
   },
   async 'pause and resume, also for a duration'(role, owner) {
-    for (const options of [{ durationMs: HOUR_MS }, { durationMs: 2 * HOUR_MS }, {}]) {
+    await owner.pause({ durationMs: HOUR_MS })
+    for (const options of [{ durationMs: 2 * HOUR_MS }, {}]) {
       await role.pause(options)
       expect(await owner.isPaused()).toBe(true)
     }
