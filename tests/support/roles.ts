@@ -11,7 +11,7 @@ export function logIn(server: { readonly connectString: string }, user: string):
 
 /** Creates a node that gives `owner` all permissions, and `user` those of `letters`, such as `cdr`. */
 export async function createForRole(owner: ZooKeeper, path: string, user: string, letters: string): Promise<void> {
-  const perms = [...letters].reduce((all, letter) => all | (PERMISSIONS[letter] ?? 0), 0)
+  const perms = letters.split('').reduce((all, letter) => all | (PERMISSIONS[letter] ?? 0), 0)
   const id = `${user}:${createHash('sha1').update(`${user}:secret`).digest('base64')}`
   await owner.create(path, '', { acl: [...CREATOR_ALL_ACL, { perms, scheme: 'digest', id }] })
 }
