@@ -27,7 +27,7 @@ const HARMLESS = [
   // Constants.
   /^([A-Z][A-Z_\d]+|\w*(Op|Mode|Type|Code|Field|Filter|State)|Perm|Xid)$/,
   // Codecs, and the parts of zxids, paths and errors.
-  /^((read|write)[A-Z]\w*|Byte(Reader|Writer)|LogCursor|hexText|epochOf|counterOf|isEpochStart|parentPath|isZooKeeperError)$/,
+  /^((read|write)[A-Z]\w*|Byte(Reader|Writer)|LogCursor|parseQueueRead|hexText|epochOf|counterOf|isEpochStart|parentPath|isZooKeeperError)$/,
   // `cli-diagnosis-checker.ts` checks its verdicts.
   /^SyncJudge$/,
 ]

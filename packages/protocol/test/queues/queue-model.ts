@@ -81,11 +81,11 @@ export class QueueModel {
       case 'add':
       case 'delete':
         this.names[change.kind](change.name)
-        return index[change.kind](change.name)
+        return void index[change.kind](change.name)
       case 'claim':
       case 'release':
         this.claims[change.kind === 'claim' ? 'add' : 'delete'](change.name)
-        return index.setClaim(change.name, change.kind === 'claim')
+        return void index.setClaim(change.name, change.kind === 'claim')
       case 'list entries':
         this.names = new Set(change.names)
         return index.setEntries(change.names)
