@@ -8,7 +8,7 @@
 // A deduplication key is part of the name, too: `_c_<uuid>-key=<key>=entry-...`. So it lasts exactly as long as the entry is in the
 // queue, whichever library renames or deletes the entry.
 
-import { compareSequence, parseSequence } from './sequence.ts'
+import { parseSequence } from './sequence.ts'
 
 /** The child nodes of a queue. kazoo's LockingQueue also uses `entries` and `taken`. */
 export const ENTRIES_DIRECTORY = 'entries'
@@ -189,7 +189,8 @@ export function pauseRestMs(durationMs: number, ctimeMs: number, nowMs: number):
 
 /** The order in which entries are taken. The name breaks ties once the directory's sequence counter is exhausted. */
 export function compareEntries(left: EntryName, right: EntryName): number {
-  const byAge = left.rank - right.rank || compareSequence(left.sequence, right.sequence)
+  // Unsigned, so that numbers after the counter's overflow come last. Sorted lists need a total order, which a circular one is not.
+  const byAge = left.rank - right.rank || (left.sequence >>> 0) - (right.sequence >>> 0)
   return byAge || compareText(left.firstName, right.firstName) || compareText(left.name, right.name)
 }
 

@@ -14,7 +14,10 @@ interface Clocked {
 
 export interface JobQueries {
   size: { readonly query: object; readonly answer: number }
-  /** For each id or `keyPrefix`, the names of its first `COPIES_MAX` entries. `last key` gives only the last one. */
+  /**
+   * For each id or `keyPrefix`, the names of its first `COPIES_MAX` entries. `last key` gives only the last one. No name comes twice, so
+   * that an answer is never longer than a listing.
+   */
   find: {
     readonly query: { readonly by: 'id' | 'key' | 'last key'; readonly texts: readonly string[] }
     readonly answer: string[][]
@@ -51,9 +54,11 @@ export function answerQuery(index: JobIndex, query: JobQuery, scanMax: number, n
   if (query.kind === 'size') return index.size
   if (query.kind === 'count') return count(index, query, scanMax)
   if (query.kind === 'page') return page(index, query, scanMax, nameLengthMax)
-  if (query.by === 'last key') return query.texts.map((text) => [index.lastWithKey(text)?.name ?? []].flat())
-  const entriesOf = (text: string): Iterable<EntryName> => (query.by === 'id' ? index.withId(text) : index.withKey(text))
-  return query.texts.map((text) => Array.from(Iterator.from(entriesOf(text)).take(COPIES_MAX), ({ name }) => name))
+  const entriesOf = (text: string): Iterable<EntryName> =>
+    query.by === 'last key' ? [index.lastWithKey(text) ?? []].flat() : index[query.by === 'id' ? 'withId' : 'withKey'](text)
+  const given = new Set<EntryName>()
+  const nameOnce = (entry: EntryName): string[] => (given.size < given.add(entry).size ? [entry.name] : [])
+  return query.texts.map((text) => Iterator.from(entriesOf(text)).take(COPIES_MAX).flatMap(nameOnce).toArray())
 }
 
 function count(index: JobIndex, { nowMs, isRankTime }: Clocked, scanMax: number): JobQueries['count']['answer'] {

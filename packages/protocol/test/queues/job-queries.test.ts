@@ -90,3 +90,10 @@ test('a lookup names a limited number of copies', () => {
   for (let count = 0; count < 100; count++) index.add(`_c_${IDS[0]}-${entryPrefix(0)}${String(count).padStart(10, '0')}`)
   expect(answerQuery(index, { kind: 'find', by: 'id', texts: IDS.slice(0, 1) }, ALL, ALL)).toMatchObject([{ length: COPIES_MAX }])
 })
+
+test.each(['key', 'last key'] as const)('a lookup by %s gives no name twice, however often it is asked for', (by) => {
+  const [index, key] = [new JobIndex(), KEYS[0] as string]
+  const name = `${key}${entryPrefix(0)}0000000000`
+  index.add(name)
+  expect(answerQuery(index, { kind: 'find', by, texts: [key, key, key] }, ALL, ALL)).toEqual([[name], [], []])
+})

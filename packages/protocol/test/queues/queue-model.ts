@@ -22,8 +22,10 @@ const kazooPrefixes = priorities.map((priority) => `entry-00${priority}-`)
 const retryPrefixes = fc
   .tuple(fc.constantFrom('0', '1', '2', '3', '00', '01'), fc.oneof(fc.constantFrom(1, 2), times, times))
   .map(([attempts, atMs]) => `retry-${attempts}-${atMs}-`)
+/** Any client can create a name with any number. */
+const sequences = fc.oneof(fc.nat(9), fc.nat(9), fc.constantFrom(1_500_000_000, 2 ** 31 - 1, -(2 ** 31), -1_300_000_000))
 const names = fc
-  .tuple(fc.oneof(fc.constant(''), retryPrefixes), fc.oneof(ownPrefixes, ownPrefixes, kazooPrefixes), fc.nat(9))
+  .tuple(fc.oneof(fc.constant(''), retryPrefixes), fc.oneof(ownPrefixes, ownPrefixes, kazooPrefixes), sequences)
   .map(([retry, prefix, sequence]) => `${retry}${prefix}${String(sequence).padStart(10, '0')}`)
 
 export type Change =

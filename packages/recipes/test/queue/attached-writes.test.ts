@@ -215,3 +215,35 @@ test('mistakes are refused at once, and data is copied', async () => {
   expect([decodeText((await zk.get('/app/done')).data), multi.mock.calls.length]).toEqual(['a', 1])
   expect(() => entry.attachPut(two, 'late')).toThrow(/has ended/)
 })
+
+test.for([
+  { concurrency: 1, width: 70 },
+  { concurrency: 30, width: 3 },
+])('$concurrency jobs at once, each with $width keyed puts into other queues, end and leave few receipts', async (shape) => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const [one] = stages(zk)
+  const targets = Array.from({ length: shape.concurrency * shape.width }, (_, at) => new FifoQueue(zk, `/tenants/${at}`, TEXT))
+  await Promise.all(Array.from({ length: shape.concurrency }, (_, at) => one.put(String(at))))
+  const handler = (job: string, { attachPut }: JobContext): void => {
+    for (const target of targets.slice(Number(job) * shape.width).slice(0, shape.width))
+      attachPut(target, job, { deduplicationKey: job })
+  }
+  await work(one, handler, undefined, shape.concurrency)
+  expect(await Promise.all(targets.map((target) => target.size()))).toEqual(targets.map(() => 1))
+  await one.put('next')
+  await until(async () => (await zk.getEphemerals('/tenants')).length < 64)
+})
+
+test('an attached operation that deletes what a later put needs fails the attempt', async () => {
+  await using world = await World.start()
+  const zk = await world.client(QUIET)
+  const [one, two] = stages(zk, { attemptsMax: 1 })
+  await zk.create('/app/two/entries', '', { withParents: true })
+  await one.put('doc')
+  await work(one, (job, { attach, attachPut }) => {
+    attach({ type: 'delete', path: '/app/two/entries' })
+    attachPut(two, job)
+  })
+  expect([(await one.jobCounts()).failed, await two.size()]).toEqual([1, 0])
+})

@@ -1,7 +1,7 @@
 // Answers the read of the queue extension: see the protocol's `queue-extension.ts`.
 
 import { NodeField } from '@tskeeper/core'
-import { CLAIMS_DIRECTORY, LIMITS_NODE, parseClaimText } from '@tskeeper/protocol/layouts'
+import { LIMITS_NODE, parseClaimText } from '@tskeeper/protocol/layouts'
 import {
   answerQuery,
   BATCH_MAX,
@@ -16,10 +16,10 @@ import {
   type QueueReply,
   showsClaims,
 } from '@tskeeper/protocol/queues'
-import { type ByteReader, type ByteWriter, ErrorCode, utf8Read, validatePath } from '@tskeeper/protocol/server'
+import { type ByteReader, type ByteWriter, ErrorCode, utf8Read } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { QueueIndexes } from './queue-indexes.ts'
-import { isEntriesPath, SCAN_MAX, type ServedQueue } from './served-queue.ts'
+import { claimsPathOf, isEntriesPath, SCAN_MAX, type ServedQueue } from './served-queue.ts'
 
 const NO_STAT = new Uint8Array(NodeField.STAT_BYTES)
 const NO_JOBS = new JobIndex()
@@ -47,10 +47,10 @@ export function answerQueueRead(
   const { tree } = queues.database
   const bytesMax = Math.min(input.readInt(), QUEUE_BYTES_MAX)
   const read = parseQueueRead(input.readString() ?? '')
-  if (read === null || !isEntriesPath(entries) || validatePath(entries) !== null) return ErrorCode.BAD_ARGUMENTS
+  if (read === null || !isEntriesPath(entries)) return ErrorCode.BAD_ARGUMENTS
   const isHidden = (node: number): boolean => node !== 0 && !connection.mayRead(tree.nodes.getInt(node, NodeField.ACL_ID))
   const directory = tree.findPath(entries)
-  const claims = showsClaims(read.kind) ? tree.findPath(entries.replace(/[^/]*$/, CLAIMS_DIRECTORY)) : 0
+  const claims = showsClaims(read.kind) ? tree.findPath(claimsPathOf(entries)) : 0
   if (isHidden(directory) || isHidden(claims)) return ErrorCode.NO_AUTH
   // Only a worker that waits needs anything kept for a missing directory.
   const queue = directory === 0 && !(read.kind === 'look' && read.waits) ? null : queues.open(entries)

@@ -8,7 +8,6 @@ import { type MultiContext, NodeField } from '@tskeeper/core'
 import {
   ADMISSIONS_NODE,
   ATTEMPT_NODE,
-  CLAIMS_DIRECTORY,
   keyPrefixOf,
   LIMITS_NODE,
   TIMED_PAUSE_NODE,
@@ -42,7 +41,7 @@ import {
   writeMultiRequest,
 } from '@tskeeper/protocol/server'
 import type { QueueIndexes } from './queue-indexes.ts'
-import { isEntriesPath, type ServedQueue } from './served-queue.ts'
+import { claimsPathOf, isEntriesPath, type ServedQueue } from './served-queue.ts'
 
 /** The size limit of a batch of claims, far below that of a transaction, and a claim's bytes besides its paths, ACL and data. */
 const CLAIMS_BYTES_MAX = 32 * 1024
@@ -122,7 +121,7 @@ export class QueueRewriter {
   private rewriteFor(marker: MultiPart, parts: readonly MultiPart[], changes: MultiContext): MultiPart[] {
     const path = marker.request.path ?? ''
     if (!isEntriesPath(path)) return [...parts]
-    const claimsPath = path.replace(/[^/]*$/, CLAIMS_DIRECTORY)
+    const claimsPath = claimsPathOf(path)
     const claimPath = `${claimsPath}/${CLAIM_REQUEST_NAME}`
     const claim = parts.find(({ op, request }) => op === Op.create && request.path === claimPath)
     // The reply shows names, so the caller must be allowed to list them. A plain check gives the right error.
@@ -177,6 +176,8 @@ export class QueueRewriter {
     let [claimCount, claimBytes, dataBytes] = [0, 0, 0]
     for (const { name } of chooseJobs(queue.known(changes, prepared), { count }, request.terms).jobs) {
       const [path, entry] = [`${paths.entries}/${name}`, queue.find(changes, 'entries', name)]
+      // A wrong index must not stop the server.
+      if (entry === 0) continue
       claimBytes += ownBytes + 3 * path.length
       // One reply should carry all entries.
       dataBytes += tree.nodes.getInt(entry, NodeField.DATA_LENGTH) + CLAIM_BYTES + name.length

@@ -13,7 +13,7 @@ import {
   TIMED_PAUSE_NODE,
 } from '@tskeeper/protocol/layouts'
 import { JobIndex, type KnownQueue, type QueueSettings } from '@tskeeper/protocol/queues'
-import { ByteWriter, utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
+import { ByteWriter, utf8Bytes, utf8Read, validatePath } from '@tskeeper/protocol/server'
 
 /** The most entries that a request visits in one list of the index. */
 export const SCAN_MAX = 4096
@@ -43,7 +43,7 @@ export class ServedQueue implements NodeFinder {
   /** `entries` is the path of the directory of entries. */
   constructor(tree: DataTree, entries: string) {
     const queue = entries.slice(0, -ENTRIES_DIRECTORY.length - 1)
-    const claims = `${queue}/${CLAIMS_DIRECTORY}`
+    const claims = claimsPathOf(entries)
     const prefixOf = (path: string): ByteArea => byteAreaOf(utf8Bytes(`${path}/`))
     this.tree = tree
     this.paths = { queue, entries, claims }
@@ -130,5 +130,9 @@ export class ServedQueue implements NodeFinder {
 
 /** Whether a path can be a queue's directory of entries. */
 export function isEntriesPath(path: string): boolean {
-  return path.endsWith(`/${ENTRIES_DIRECTORY}`) && path.lastIndexOf('/') > 0
+  return path.endsWith(`/${ENTRIES_DIRECTORY}`) && path.lastIndexOf('/') > 0 && validatePath(path) === null
+}
+
+export function claimsPathOf(entries: string): string {
+  return `${entries.slice(0, -ENTRIES_DIRECTORY.length)}${CLAIMS_DIRECTORY}`
 }

@@ -177,3 +177,11 @@ test('a request with corrupt or missing bytes gets a reply or loses its connecti
   await fc.assert(property, { numRuns: 1_000 })
   expect([server.ending, server.logger.text('error')]).toEqual(['running', ''])
 })
+
+// A search for the last slash that backtracks would take minutes for this path.
+test('a path of 500 KB gets the answer of any missing queue', async () => {
+  const client = fillQueue(await VirtualServer.start({}))
+  const path = `/${'a'.repeat(500_000)}/entries`
+  expect(client.write(marker(path))).toBe(ErrorCode.NO_NODE)
+  expect(client.read({ kind: 'count', nowMs: 0, isRankTime: false }, path)).toMatchObject({ waiting: 0 })
+})

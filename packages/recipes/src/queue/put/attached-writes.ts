@@ -53,6 +53,8 @@ interface Plan {
 
 /** Caps the backoff after a lost race, because a client that waits longer keeps losing. */
 const RACES_COUNTED_MAX = 3
+/** How often a target's directory or receipt is made again for one acknowledgement. */
+const MISSES_MAX = 10
 
 /** Clients that look keys up themselves fail each other's transactions, so each makes one at a time. */
 const turnOfClient = new WeakMap<ZooKeeper, Promise<unknown>>()
@@ -64,6 +66,8 @@ export class AttachedWrites {
   readonly #source: string
   readonly #writes: Write[] = []
   #lossCount = 0
+  /** How often each node was found missing. */
+  readonly #missCounts = new Map<string, number>()
 
   /** `source` is the path of the job's queue. */
   constructor(zk: ZooKeeper, source: string) {
@@ -85,6 +89,7 @@ export class AttachedWrites {
       using admissions = new DisposableStack()
       for (const [queue, all] of targets) {
         const writer = EntryWriter.of(this.#zk, queue)
+        admissions.use(writer.hold())
         const acl = all[0]?.entry.acl ?? []
         admissions.use(await admitAttachedPuts(this.#zk, this.#source, queue, all.length, acl, () => writer.receipt(acl)))
       }
@@ -122,6 +127,7 @@ export class AttachedWrites {
         if (failed === undefined && (isZooKeeperError(error, 'NO_NODE') || isZooKeeperError(error, 'ABORTED')))
           this.refusal = null
         else if (!put) this.refusal = 'other'
+        if (isZooKeeperError(error, 'NO_NODE') && this.#keepsMissing(put ? entriesOf(put.queue) : guarded)) throw error
         if (put && isZooKeeperError(error, 'NO_NODE')) await ensureDirectory(zk, entriesOf(put.queue), put.entry.acl, null)
         else if (guarded !== undefined && failed !== undefined) await this.#afterGuard(guarded, failed, error, failures)
         else throw error
@@ -167,6 +173,14 @@ export class AttachedWrites {
     else if (isZooKeeperError(error, isMarker ? 'BAD_ARGUMENTS' : 'BAD_VERSION'))
       await extension.untilReady(isMarker ? failures : Math.min(failures, RACES_COUNTED_MAX), null)
     else throw error
+  }
+
+  /** Counts a miss. An attached operation may itself delete what a later one needs, and then no try succeeds. */
+  #keepsMissing(path: string | undefined): boolean {
+    if (path === undefined) return false
+    const count = (this.#missCounts.get(path) ?? 0) + 1
+    this.#missCounts.set(path, count)
+    return count > MISSES_MAX
   }
 
   /** A server that reports no request limit drops the connection at a longer write, each time. */

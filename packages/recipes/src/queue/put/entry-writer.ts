@@ -125,6 +125,8 @@ export class EntryWriter {
   /** The free nodes under a hard count quota when it was last read. Null if unknown. */
   #capacity: number | null = null
   #isWriting = false
+  /** The acknowledgements that use this writer's receipt. */
+  #holderCount = 0
   /** Whether other producers have raced this one for keys, so that it takes its next turn in the wait queue. */
   #hasRivals = false
   #receipt: Receipt | null = null
@@ -153,7 +155,7 @@ export class EntryWriter {
       if (writers.size <= WRITERS_MAX) break
       if (candidate === writer) break
       writers.delete(other)
-      if (candidate.#isWriting) {
+      if (candidate.#isWriting || candidate.#holderCount > 0) {
         // Move the busy writer to the end and stop evicting. Otherwise, with many busy queues, each put would scan all writers.
         writers.set(other, candidate)
         break
@@ -262,6 +264,12 @@ export class EntryWriter {
   /** Whether the leader can look keys up. */
   hasExtension(): Promise<boolean> {
     return this.#extension.probe(null)
+  }
+
+  /** Keeps the writer and its receipt from being evicted, until the result is disposed. */
+  hold(): Disposable {
+    this.#holderCount += 1
+    return { [Symbol.dispose]: () => void (this.#holderCount -= 1) }
   }
 
   /** The path of a receipt of this client, for a transaction that it does not count. */
