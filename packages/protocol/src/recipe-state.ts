@@ -68,7 +68,11 @@ export interface PauseState {
   /** Null if the pause may not be read. */
   readonly isPaused: boolean | null
   readonly pausedAtMs: number | null
+  /** Null unless the pause ends by itself. */
+  readonly pausedUntilMs: number | null
 }
+
+export const NO_PAUSE: PauseState = { isPaused: false, pausedAtMs: null, pausedUntilMs: null }
 
 export interface QueueState extends PauseState {
   readonly kind: 'queue'
@@ -82,6 +86,8 @@ export interface QueueState extends PauseState {
   readonly failed: number | null
   /** The waiting, running and delayed jobs together. */
   readonly total: number | null
+  /** The time since the oldest unfinished job was first due. Null if no job has been due, or it may not be read. */
+  readonly oldestAgeMs: number | null
   /** The oldest jobs of each state. */
   readonly runningJobs: readonly RunningJob[]
   readonly failures: readonly JobFailure[]
@@ -111,6 +117,8 @@ export interface JobPage {
 export interface PagedJob extends RunningJob {
   /** When the job was put, or put back by a retry. Null if the job has failed or may not be read. */
   readonly queuedAtMs: number | null
+  /** Null like `queuedAtMs`. */
+  readonly firstDueMs: number | null
   readonly dueMs: number
   /** Only for a failed job. */
   readonly failure?: JobFailure
@@ -158,13 +166,14 @@ const KAZOO_LEASE = /^[\da-f]{32}$/
 const CURATOR_DATA = /^(?:\d+(?:\.\d+){3}|[\da-f]+(?::[\da-f]+){7}(?:%.*)?)$/
 /** The length of the UUID and the space that precede the worker's name in a claim. */
 const CLAIM_MARK_LENGTH = 37
+const PAUSE_NODES: readonly string[] = [layouts.PAUSE_NODE, layouts.TIMED_PAUSE_NODE]
 const QUEUE_PARTS = new Set([
   layouts.ENTRIES_DIRECTORY,
   layouts.CLAIMS_DIRECTORY,
   layouts.WAITING_DIRECTORY,
   layouts.RECEIPTS_DIRECTORY,
   layouts.DEAD_LETTER_DIRECTORY,
-  layouts.PAUSE_NODE,
+  ...PAUSE_NODES,
   layouts.LIMITS_NODE,
   layouts.ADMISSIONS_NODE,
   PIN_NAME,
@@ -244,9 +253,11 @@ export class RecipeStateReader {
 
   /** Reads a queue's state; null for other nodes. Like `tskeeper queue`, it treats a priority as a due time in the distant past. */
   async queue(path: string, names: readonly string[], nowMs: number, request?: JobPageRequest): Promise<QueueReading | null> {
-    const { ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY, PAUSE_NODE, LIMITS_NODE } = layouts
+    const { ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY, LIMITS_NODE } = layouts
     if (
-      ![ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY, PAUSE_NODE, LIMITS_NODE].some((name) => names.includes(name))
+      ![ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY, ...PAUSE_NODES, LIMITS_NODE].some((name) =>
+        names.includes(name),
+      )
     )
       return null
     // List the claims first, so that a large backlog cannot exhaust the source's listing limit before them.
@@ -277,7 +288,8 @@ export class RecipeStateReader {
       delayed: open === null || waiting === null ? null : open.length - waiting,
       failed: failed?.length ?? (await this.childCount(childPath(path, `${DEAD_LETTER_DIRECTORY}/${ENTRIES_DIRECTORY}`))),
       total: entries?.length ?? (await this.childCount(childPath(path, ENTRIES_DIRECTORY))),
-      ...(names.includes(PAUSE_NODE) ? await this.pause(path) : { isPaused: false, pausedAtMs: null }),
+      oldestAgeMs: await this.oldestAgeMs(path, entries ?? [], nowMs),
+      ...(PAUSE_NODES.some((name) => names.includes(name)) ? await this.pause(path, nowMs) : NO_PAUSE),
       limits: names.includes(LIMITS_NODE) ? await this.limits(path) : layouts.NO_LIMITS,
       runningJobs: hasLists ? await this.runningJobs(path, claims ?? []) : [],
       failures: hasLists ? await this.failures(path, failed ?? []) : [],
@@ -305,10 +317,14 @@ export class RecipeStateReader {
     return failure && { ...failure, queue }
   }
 
-  async pause(queue: string): Promise<PauseState> {
-    const node = await this.source.node(childPath(queue, layouts.PAUSE_NODE))
-    if (node === 'unreadable') return { isPaused: null, pausedAtMs: null }
-    return { isPaused: node !== null, pausedAtMs: node?.ctimeMs ?? null }
+  /** Without `nowMs`, a timed pause counts even if it is over. A pause without a duration outlasts it, and so hides it. */
+  async pause(queue: string, nowMs?: number): Promise<PauseState> {
+    const lasting = await this.source.node(childPath(queue, layouts.PAUSE_NODE))
+    const node = lasting ?? (await this.source.node(childPath(queue, layouts.TIMED_PAUSE_NODE)))
+    if (node === null || node === 'unreadable') return { ...NO_PAUSE, isPaused: node === null ? false : null }
+    const durationMs = layouts.parsePauseDuration(node.text)
+    if (lasting === null && layouts.pauseRestMs(durationMs, node.ctimeMs, nowMs ?? node.ctimeMs) === 0) return NO_PAUSE
+    return { isPaused: true, pausedAtMs: node.ctimeMs, pausedUntilMs: lasting === null ? node.ctimeMs + durationMs : null }
   }
 
   /** The limits that consumers obey, so none if the node is invalid. Null if it may not be read. */
@@ -317,10 +333,25 @@ export class RecipeStateReader {
     return node === 'unreadable' ? null : (layouts.parseLimits(node?.text ?? '') ?? layouts.NO_LIMITS)
   }
 
+  /** Reads two jobs at most: the oldest by the time in its id, and the first due one whose id tells nothing, as after `runNow`. */
+  private async oldestAgeMs(queue: string, entries: readonly layouts.EntryName[], nowMs: number): Promise<number | null> {
+    let [timed, other]: (layouts.EntryName | undefined)[] = []
+    for (const entry of entries) {
+      if (entry.idTimeMs > 0 && entry.idTimeMs <= nowMs) timed = timed && timed.idTimeMs <= entry.idTimeMs ? timed : entry
+      else if (layouts.dueMs(entry, true) <= nowMs) other = other && other.sequence <= entry.sequence ? other : entry
+    }
+    const ages: number[] = []
+    for (const entry of [timed, other].filter((each) => each !== undefined)) {
+      const node = await this.facts(childPath(queue, `${layouts.ENTRIES_DIRECTORY}/${entry.name}`))
+      if (node !== null) ages.push(nowMs - layouts.firstDueMs(entry, node.ctimeMs, true))
+    }
+    return ages.length === 0 ? null : Math.max(0, ...ages)
+  }
+
   /** Whether the node is a paused or limited queue without jobs, whose directories the servers may have deleted. */
   private async hasOnlySettings(path: string, names: readonly string[]): Promise<boolean> {
     if (!names.every(isQueuePartName)) return false
-    if (names.includes(layouts.LIMITS_NODE)) return true
+    if (names.includes(layouts.LIMITS_NODE) || names.includes(layouts.TIMED_PAUSE_NODE)) return true
     if (!names.includes(layouts.PAUSE_NODE)) return false
     const node = await this.facts(childPath(path, layouts.PAUSE_NODE))
     return node?.text === '' && node.childCount === 0 && node.session === null
@@ -346,12 +377,23 @@ export class RecipeStateReader {
       if (state === 'failed') {
         const failure = await this.failure(queue, entry)
         if (failure === null) return []
-        return [{ ...unclaimedJob(queue, entry.name), path: failure.path, queuedAtMs: null, dueMs: dueMs(entry), failure }]
+        return [
+          {
+            ...unclaimedJob(queue, entry.name),
+            path: failure.path,
+            queuedAtMs: null,
+            firstDueMs: null,
+            dueMs: dueMs(entry),
+            failure,
+          },
+        ]
       }
       const job = state === 'running' ? await this.claimedJob(queue, entry.name) : unclaimedJob(queue, entry.name)
       const node = job && (await this.source.node(job.path))
       if (job === null || node === null) return []
-      return [{ ...job, queuedAtMs: node === 'unreadable' ? null : node.ctimeMs, dueMs: dueMs(entry) }]
+      const queuedAtMs = node === 'unreadable' ? null : node.ctimeMs
+      const firstDueMs = queuedAtMs === null ? null : layouts.firstDueMs(entry, queuedAtMs, true)
+      return [{ ...job, queuedAtMs, firstDueMs, dueMs: dueMs(entry) }]
     })
     return { state, jobs: jobs.flat(), next: rest.length > first.length ? (first.at(-1)?.name ?? null) : null }
   }

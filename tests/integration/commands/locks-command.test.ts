@@ -276,7 +276,7 @@ test('the console counts the jobs of a queue as the queue does', async () => {
   for (const delayMs of [0, 0, 0, 0, 0, 0, 3_600_000]) await queue.put('job', { delayMs })
   await (await queue.take()).fail()
   for (const _ of 'ab') await queue.take()
-  const { oldestWaitingMs: _, ...counts } = await queue.jobCounts()
+  const { oldestWaitingMs: _, oldestAgeMs: _age, ...counts } = await queue.jobCounts()
   expect(counts).toEqual({ waiting: 3, running: 2, delayed: 1, failed: 1 })
   const visitor = await new ConsoleVisitor(server.consoleUrl).signIn()
   expect((await visitor.read<RecipeReply>('recipe', { path: '/mails' })).recipe).toMatchObject({ ...counts, total: 6 })

@@ -182,6 +182,7 @@ test('payloads and names stay text, long ones are cut, and ACLs hide them', asyn
     `${jobIdOf(path)}  started`,
     `  worker  a\\u202eb (session ${hexText(zk.sessionId)})`,
     '  attempt 1',
+    expect.stringMatching(/^ {2}age {5}[\d.]+ m?s, first due at 20.*Z$/),
     '  data    \\u001b[2J\\nx',
     '',
   ])
@@ -229,11 +230,144 @@ test('queue pauses and resumes, shows the pause, and does not pretend to pause a
   expect(JSON.parse((await queueCommand(server, '/app/mails --resume --json')).out)).toEqual({
     path: '/app/mails',
     isPaused: false,
+    pausedUntilMs: null,
   })
   expect(await queueCommand(server, '/app/mails --resume')).toEqual({ code: 0, out: '/app/mails was not paused\n', error: '' })
   expect(await queue.poll()).not.toBeNull()
   expect(await queueCommand(server, '/app/new --pause')).toMatchObject({ code: 0, error: expect.stringContaining('Check that') })
   expect(await queueCommand(server, '/app/new')).toMatchObject({ out: expect.stringContaining('paused'), error: '' })
+})
+
+test('--for pauses for a time, whose end the command and the console show, and shortens no other pause', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  const queue = new FifoQueue(zk, '/app/mails')
+  await queue.put('job')
+  const json = async (line: string) => JSON.parse((await queueCommand(server, `${line} --json`)).out)
+  const states = async () => [await json('/app/mails'), (await json('/app')).queues[0], await inConsole(server, '/app/mails')]
+  expect((await queueCommand(server, '--pause --for 2h /app/mails')).out).toMatch(/^\/app\/mails is paused until 20/)
+  const { ctime } = (await zk.get('/app/mails/_tskeeper_paused_for')).stat
+  const timed = { isPaused: true, pausedUntilMs: ctime + 7_200_000 }
+  expect([await json('/app/mails --pause --for 1s'), ...(await states())]).toMatchObject([timed, timed, timed, timed])
+  expect((await queueCommand(server, '/app/mails')).out).toMatch(/\npaused {3}since 20.* until 20/)
+  expect([(await queueCommand(server, '/app')).out, await queue.poll()]).toEqual([expect.stringContaining('  until 20'), null])
+
+  expect((await queueCommand(server, '--pause /app/mails')).out).toContain('is paused. ')
+  expect((await queueCommand(server, '/app/mails --pause --for 1s')).out).toContain('stays so until --resume')
+  expect(await states()).toMatchObject(Array(3).fill({ isPaused: true, pausedUntilMs: null }))
+  expect((await queueCommand(server, '/app/mails --resume')).out).toBe('/app/mails is resumed\n')
+  expect((await zk.children('/app/mails')).filter((name) => name.includes('paused'))).toEqual([])
+
+  await queue.pause({ durationMs: 1 })
+  await vi.waitUntil(async () => !(await queue.isPaused()))
+  expect(await states()).toMatchObject(Array(3).fill({ isPaused: false, pausedAtMs: null, pausedUntilMs: null }))
+  expect((await queueCommand(server, '/app/mails --resume')).out).toBe('/app/mails was not paused\n')
+})
+
+test('a queue that has only a timed pause is found, and --resume removes one from a parent of queues', async () => {
+  await using server = await ServerFixture.start()
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  await new FifoQueue(zk, '/app/idle').pause({ durationMs: 3_600_000 })
+  expect(JSON.parse((await queueCommand(server, '/app --json')).out).queues).toMatchObject([
+    { path: '/app/idle', isPaused: true },
+  ])
+  await zk.create('/app/_tskeeper_paused_for', '3600000')
+  expect([(await queueCommand(server, '/app --resume')).code, await zk.children('/app')]).toEqual([0, ['idle']])
+})
+
+test.each([
+  ['/top/a', null, false],
+  ['/top/a/b', null, false],
+  ['/top/entries', null, false],
+  ['/top/waiting', null, false],
+  ['/top/a', '/top/_tskeeper_paused_for', false],
+  ['/top/failed', null, true],
+  ...['entries', 'taken', 'receipts', 'waiting', 'failed/reasons'].map((part) => ['/top/a', `/top/${part}`, true] as const),
+] as const)('the command and the library agree about /top above %s, with the node %s', async (path, node, isQueue) => {
+  await using server = await ServerFixture.start()
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  await new FifoQueue(zk, path).put('job')
+  if (node !== null) await zk.create(node, '', { withParents: true })
+  for (const action of ['--pause --for 1h', '--running-max 1'])
+    expect((await queueCommand(server, `/top ${action}`)).code).toBe(isQueue ? 0 : 1)
+  const [{ status }] = await Promise.allSettled([new FifoQueue(zk, '/top').pause()])
+  expect(status).toBe(isQueue ? 'fulfilled' : 'rejected')
+})
+
+test('the command and the console show the age of a job that was put back, also behind many newer jobs', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  await Promise.all(Array.from({ length: 40 }, () => new FifoQueue(zk, '/app/mails').put('new')))
+  const firstDueMs = Date.now() - 3 * 86_400_000
+  const time = firstDueMs.toString(16).padStart(12, '0')
+  const id = `${time.slice(0, 8)}-${time.slice(8)}-7000-8000-000000000000`
+  await zk.create(`/app/mails/entries/retry-01-${Date.now() + 3_600_000}-_c_${id}-entry-000000000000000-0000000099`, 'old')
+  const json = async (line: string) => JSON.parse((await queueCommand(server, `${line} --json`)).out)
+  const states = [await json('/app/mails'), (await json('/app')).queues[0], await inConsole(server, '/app/mails')]
+  expect(states.map(({ oldestAgeMs }) => Math.round(oldestAgeMs / 86_400_000))).toEqual([3, 3, 3])
+  for (const [line, text] of Object.entries({
+    '/app/mails': '\nage      3 d',
+    '/app': '  3 d',
+    '/app/mails --delayed': '\n  age     3 d',
+  }))
+    expect((await queueCommand(server, line)).out).toContain(text)
+  const visitor = await new ConsoleVisitor(server.consoleUrl).signIn()
+  const page = (await visitor.read<RecipeReply>('recipe', { path: '/app/mails', jobs: 'delayed' })).jobs?.page
+  expect([page, await json('/app/mails --delayed')]).toMatchObject(Array(2).fill({ jobs: [{ id, firstDueMs }] }))
+})
+
+test('a key names a job, and --force ends a running one', async () => {
+  await using server = await ServerFixture.start()
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  const queue = new FifoQueue(zk, '/mails')
+  const key = 'order/é=17'
+  const put = async (delayMs = 0) => jobIdOf(await queue.put('job', { deduplicationKey: key, delayMs }))
+  const run = (action: string, more = '--json') => queueCommand(server, `/mails --${action} key=${key} ${more}`)
+  expect(await run('job')).toMatchObject({ code: 1, error: expect.stringContaining(`has no job key=${key}`) })
+  const failed = await put()
+  await (await queue.take()).fail()
+  expect(JSON.parse((await run('job')).out)).toMatchObject({ id: failed, state: 'failed' })
+  expect(await run('cancel', '--force')).toMatchObject({ code: 1, error: expect.stringContaining('--discard deletes it') })
+  const delayed = await put(3_600_000)
+  expect(JSON.parse((await run('job')).out)).toMatchObject({ id: delayed, state: 'delayed' })
+  expect(JSON.parse((await run('run-now')).out).due).toEqual([delayed])
+  const entry = await queue.take()
+  expect(await run('cancel')).toMatchObject({ code: 1, error: expect.stringContaining('--force') })
+  expect(await run('cancel', '--force')).toEqual({ code: 0, out: '1 job cancelled\n', error: '' })
+  await vi.waitUntil(() => entry.signal.aborted, { timeout: 60_000 })
+  await put()
+  await queueCommand(server, '/mails --requeue all')
+  expect([await queue.size(), (await run('cancel')).code, await queue.size()]).toEqual([2, 0, 0])
+})
+
+test.each([
+  ['--pause', '/mails', 'create'],
+  ['--pause --for 1h', '/mails', 'create'],
+  ['--running-max 1', '/mails', 'create'],
+  ['--cancel key=k', '/mails/entries', 'delete'],
+  ['--job key=k', '/mails/entries', 'read'],
+  ['--waiting', '/mails/entries', 'read'],
+] as const)('%s names the node %s and its missing permission %s', async (action, path, permission) => {
+  await using server = await ServerFixture.start()
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  await new FifoQueue(zk, '/mails').put('job', { deduplicationKey: 'k' })
+  await zk.setAcl(path, [{ perms: Perm.all & ~Perm[permission], scheme: 'world', id: 'anyone' }])
+  const { code, error } = await queueCommand(server, `/mails ${action}`)
+  expect([code, error]).toEqual([1, expect.stringContaining(`the permission ${permission} on ${path} `)])
+})
+
+test('the console restores no timed pause', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  await using zk = await connect(`127.0.0.1:${server.port}`, { auth: [{ scheme: 'digest', auth: LOGIN }] })
+  const [queue, path] = [new FifoQueue(zk, '/mails', { acl: CREATOR_ALL_ACL }), '/mails/_tskeeper_paused_for']
+  await queue.pause({ durationMs: 3_600_000 })
+  const { czxid } = (await zk.get(path)).stat
+  await queue.resume()
+  const visitor = await new ConsoleVisitor(server.consoleUrl).signIn()
+  await visitor.post('identity', { user: 'app', password: 'secret' })
+  expect((await visitor.ask(`api/restoration?path=${path}&zxid=${czxid}&part=0`)).status).toBe(409)
+  expect((await visitor.post('restore', { path, zxid: Number(czxid), part: 0, mzxid: null })).status).toBe(409)
+  expect(await zk.exists(path)).toBeNull()
 })
 
 test.each(['--pause', '--rate 1/s'])('%s refuses a node whose children are jobs', async (action) => {
@@ -388,16 +522,18 @@ test('at a parent, queue lists the queues below with their counts, pauses and li
   await new FifoQueue(zk, '/app/new').setLimits(limits)
   await zk.create('/app/blog/entries/first', '', { withParents: true })
   const table = [
-    'QUEUE           WAITING  RUNNING  DELAYED  FAILED  PAUSED  LIMITS',
-    '/app/done       0        0        0        0       yes     -',
-    '/app/eu/\\u202e  1        0        0        0       -       -',
-    '/app/mails      0        0        0        2       -       -',
-    '/app/mails/eu   0        0        1        0       -       -',
-    '/app/new        0        0        0        0       -       5 running, 100 per 90 s',
+    'QUEUE           WAITING  RUNNING  DELAYED  FAILED  PAUSED  LIMITS                   AGE',
+    '/app/done       0        0        0        0       yes     -                        -',
+    '/app/eu/\\u202e  1        0        0        0       -       -                        TIME',
+    '/app/mails      0        0        0        2       -       -                        -',
+    '/app/mails/eu   0        0        1        0       -       -                        -',
+    '/app/new        0        0        0        0       -       5 running, 100 per 90 s  -',
     'total           1        0        1        2',
   ]
-  for (const path of ['/app', '/'])
-    expect(await queueCommand(server, path)).toEqual({ code: 0, out: `${table.join('\n')}\n`, error: '' })
+  for (const path of ['/app', '/']) {
+    const { code, out, error } = await queueCommand(server, path)
+    expect([code, out.replace(/[\d.]+ m?s$/m, 'TIME'), error]).toEqual([0, `${table.join('\n')}\n`, ''])
+  }
   const json = JSON.parse((await queueCommand(server, '/app --json')).out)
   expect(json).toMatchObject({
     waiting: 1,
@@ -405,6 +541,7 @@ test('at a parent, queue lists the queues below with their counts, pauses and li
     isIncomplete: false,
     queues: [{ isPaused: true }, {}, { failed: 2 }, {}, { limits }],
   })
+  json.queues[1].oldestAgeMs = expect.any(Number)
   const visitor = await new ConsoleVisitor(server.consoleUrl).signIn()
   expect((await visitor.read<RecipeSearchReply>('recipes', { path: '/app' })).queues).toMatchObject(json.queues)
   for (const action of ['--requeue all', '--discard all -y', '--empty -y', '--failed', '--waiting', '--rate 1/s', '--resume'])
@@ -459,7 +596,7 @@ test('queue shows, cancels and runs single jobs, and says why it cannot', async 
   expect(await queueCommand(server, `/mails --cancel ${waiting} --cancel ${running} --cancel ${failed}`)).toEqual({
     code: 1,
     out: '1 job cancelled\n',
-    error: `The job ${running} is running\nThe job ${failed} has failed: --discard deletes it\n`,
+    error: `The job ${running} is running: --force also ends it\nThe job ${failed} has failed: --discard deletes it\n`,
   })
   for (const action of ['job', 'cancel', 'run-now'])
     expect(await queueCommand(server, `/mails --${action} ${waiting}`)).toMatchObject({
@@ -604,6 +741,17 @@ test.each([
   ['/mails --rate 1/s --pause', 1, 'only one of --pause and --rate'],
   ['/mails --cancel all', 1, '--empty cancels all jobs'],
   ['/mails --job 17', 1, '--job is "17"'],
+  ['/mails --job key=', 1, 'a key of 1 to 200 characters'],
+  [`/mails --cancel key=${'k'.repeat(201)}`, 1, 'a key of 1 to 200 characters'],
+  ['/mails --cancel order-17', 1, 'Give key=KEY'],
+  ['/mails --empty --force', 1, '--force needs --cancel'],
+  ['/mails --pause 10s', 1, 'give --pause --for 10s'],
+  ['--pause 10 /mails', 1, 'give --pause --for 10s'],
+  ['/mails --pause=10s', 1, 'give --pause --for 10s'],
+  ['/mails --resume --for 10s', 1, '--for needs --pause'],
+  ['/mails --pause --for 10', 1, '--for is "10"'],
+  ['/mails --pause --for 0s', 1, '--for is "0s"'],
+  ['/mails --pause --for 400d', 1, '--for is "400d"'],
   ['/missing', 0, '/missing does not exist'],
 ])('queue %s says what is wrong', async (line, code, message) => {
   await using server = await ServerFixture.start()

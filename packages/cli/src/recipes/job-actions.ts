@@ -15,11 +15,16 @@ const CONCURRENT_JOBS_MAX = 32
 const PROGRESS_JOBS = 10_000
 
 type JobOptions = { readonly [Name in 'requeue' | 'discard' | 'cancel' | 'run-now']?: readonly string[] | undefined } & {
-  readonly [Name in 'yes' | 'json']?: boolean | undefined
+  readonly [Name in 'yes' | 'json' | 'force']?: boolean | undefined
+}
+
+/** Reads the argument JOB. */
+export function selectorOf(handle: string): string | { readonly deduplicationKey: string } {
+  return handle.startsWith('key=') ? { deduplicationKey: handle.slice('key='.length) } : handle
 }
 
 export async function showJob(queue: DelayQueue, handle: string, values: JobOptions, environment: Environment): Promise<number> {
-  const job = await queue.job(handle)
+  const job = await queue.job(selectorOf(handle))
   if (job === null) throw new CommandError(goneText(queue.path, handle))
   environment.out(values.json ? `${shownText(JSON.stringify(foundJobJson(job)))}\n` : foundJobText(job))
   return 0
@@ -34,15 +39,18 @@ export async function cancelOrRunNow(
 ): Promise<number> {
   const [queue, done, problems] = [new DelayQueue(client, path), [] as string[], [] as string[]]
   const change = async (handle: string): Promise<unknown> => {
-    const found = await queue.job(handle)
-    if (found?.state === 'delayed' || (found?.state === 'waiting' && action === 'cancel')) {
-      if (await (action === 'cancel' ? queue.cancel(found.path) : queue.runNow(found.path))) return done.push(found.id)
+    const job = selectorOf(handle)
+    const found = await queue.job(job)
+    if (found !== null && found.state !== 'failed') {
+      // A requeued job can share its key with a newer one, and a key cancels both.
+      const cancel = () => queue.cancel(typeof job === 'string' ? found.path : job, { running: values.force === true })
+      if (await (action === 'cancel' ? cancel() : queue.runNow(found.path))) return done.push(found.id)
     }
-    const state = (await queue.job(handle))?.state
+    const state = (await queue.job(job))?.state
     if (state === undefined) return problems.push(goneText(path, handle))
     const failed = action === 'cancel' ? 'has failed: --discard deletes it' : 'has failed: --requeue runs it again'
     const why = {
-      running: 'is running',
+      running: action === 'cancel' ? 'is running: --force also ends it' : 'is running',
       failed,
       waiting: 'is already waiting for a worker',
       delayed: 'has just changed: try again',

@@ -4,6 +4,7 @@ import { escapeControls, shellQuote, shownText } from '@tskeeper/protocol/basics
 import type { DelayQueue, FailedJob, FoundJob, JobState, ListedJob } from '@tskeeper/recipes'
 import type { Environment } from '../command/environment.ts'
 import { dataJson } from '../text/json-values.ts'
+import { durationText } from '../text/time-arguments.ts'
 
 const DISPLAYED_DATA_MAX = 200
 
@@ -43,19 +44,22 @@ export function foundJobText(job: FoundJob): string {
   return text + linesText([`  state   ${job.state}`, `  path    ${job.path}`])
 }
 
-function listedJobJson({ id, path, queuedAtMs, dueMs, attempts, worker, data }: ListedJob): object {
+function listedJobJson({ id, path, queuedAtMs, firstDueMs, dueMs, attempts, worker, data }: ListedJob): object {
   const payload = dataJson({ data: data ?? new Uint8Array(0), isNull: data === null })
-  return { id, path, queuedAtMs, dueMs, attempts, worker, ...payload }
+  return { id, path, queuedAtMs, firstDueMs, dueMs, attempts, worker, ...payload }
 }
 
-function listedJobText({ id, queuedAtMs, dueMs, attempts, worker, data }: ListedJob, state: JobState): string {
+function listedJobText({ id, queuedAtMs, firstDueMs, dueMs, attempts, worker, data }: ListedJob, state: JobState): string {
   const times = { waiting: ['queued', queuedAtMs], delayed: ['due', dueMs], running: ['started', worker?.startedAtMs] } as const
   const [event, timeMs] = times[state]
   const session = worker === null ? '(no permission)' : `session ${worker.session}`
+  const ageMs = Date.now() - (firstDueMs ?? 0)
+  const hasAge = firstDueMs !== null && (state !== 'delayed' || ageMs >= 0)
   return linesText([
     `${id}${timeMs == null ? '' : `  ${event} at ${isoTime(timeMs)}`}`,
     ...(state === 'running' ? [`  worker  ${worker?.name ? `${cut(worker.name)} (${session})` : session}`] : []),
     ...(attempts === 0 ? [] : [`  attempt ${state === 'running' ? attempts : `${attempts + 1} is next`}`]),
+    ...(hasAge ? [`  age     ${durationText(Math.max(0, ageMs))}, first due at ${isoTime(firstDueMs)}`] : []),
     `  data    ${data === null ? '(no permission)' : payloadText(data)}`,
   ])
 }

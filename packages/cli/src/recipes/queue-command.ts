@@ -2,10 +2,11 @@
 
 import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import { baseName } from '@tskeeper/protocol'
-import { shownText } from '@tskeeper/protocol/basics'
+import { shellQuote, shownText } from '@tskeeper/protocol/basics'
 import {
   ADMISSIONS_NODE,
   CLAIMS_DIRECTORY,
+  DEAD_LETTER_DIRECTORY,
   ENTRIES_DIRECTORY,
   FLAT_JOB,
   isJobId,
@@ -13,9 +14,10 @@ import {
   LIMITS_NODE,
   PAUSE_NODE,
   parseEntryName,
+  TIMED_PAUSE_NODE,
   WINDOW_MS_MAX,
 } from '@tskeeper/protocol/layouts'
-import { RecipeStateReader } from '@tskeeper/protocol/recipe-state'
+import { NO_PAUSE, type PauseState, RecipeStateReader } from '@tskeeper/protocol/recipe-state'
 import { DelayQueue, type QueueLimits } from '@tskeeper/recipes'
 import { limitsText } from '@tskeeper/server/internal/offline/limits-text'
 import { readDuration } from '@tskeeper/server/internal/offline/time-format'
@@ -27,11 +29,11 @@ import { openSession } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import { ignoreErrorCodes } from '../subtree/tree-walk.ts'
 import { durationText } from '../text/time-arguments.ts'
-import { cancelOrRunNow, emptyQueue, requeueOrDiscard, showJob } from './job-actions.ts'
+import { cancelOrRunNow, emptyQueue, requeueOrDiscard, selectorOf, showJob } from './job-actions.ts'
 import { failedJobJson, failedJobText, type JobPageRequest, printJobPage } from './job-list.ts'
 import { runningJobsText, sinceText } from './locks-text.ts'
-import { findQueues, printQueues, type QueueSearch } from './queue-list.ts'
-import { ClientRecipeSource, QueueSource } from './recipe-search.ts'
+import { findQueues, printQueues, type QueueSearch, untilText } from './queue-list.ts'
+import { ClientRecipeSource, maintenanceOf, QueueSource } from './recipe-search.ts'
 
 /** The maximum number of failed jobs that the overview lists. */
 const LISTED_MAX = 10
@@ -39,6 +41,7 @@ const RUNNING_MAX = 50
 /** The maximum number of queues that an error names. */
 const QUEUES_MAX = 50
 const PAGE_JOBS = 50
+const KEY_LENGTH_MAX = 200
 const STATES = ['waiting', 'delayed', 'running'] as const
 const ACTIONS = [
   ...STATES,
@@ -59,9 +62,9 @@ const SYNTAX = {
   command: 'tskeeper queue',
   operands: 'PATH',
   description: `Counts the waiting, running, delayed and failed jobs of the queue at PATH, and lists the ${LISTED_MAX} oldest failed ones with their reasons.
-It also lists the ${RUNNING_MAX} jobs that have been running longest, with their workers, and shows the queue's pause and limits.
-If PATH is not a queue, it lists all queues below it with their counts, pauses and limits.
-JOB is the id or the path of a job. --requeue and --discard also take the word all.
+It also lists the ${RUNNING_MAX} jobs that have been running longest, with their workers, and shows the queue's pause, its limits and the age of its oldest job.
+If PATH is not a queue, it lists all queues below it with their counts, pauses, limits and ages.
+JOB is the id or the path of a job. --job, --cancel and --run-now also take key=KEY with a deduplication key, and --requeue and --discard the word all.
 In a PriorityQueue whose priorities are timestamps, jobs with a future one are counted as delayed instead of waiting.`,
   options: {
     waiting: { help: "list a page of the waiting jobs with their payloads, in the queue's order" },
@@ -72,12 +75,14 @@ In a PriorityQueue whose priorities are timestamps, jobs with a future one are c
     failed: { help: 'list all failed jobs' },
     job: { value: 'JOB', help: 'show one job, in any state' },
     cancel: { value: 'JOB', multiple: true, help: 'delete a waiting or delayed job' },
+    force: { help: 'let --cancel also end a running job: its signal aborts, and it never starts again' },
     'run-now': { value: 'JOB', multiple: true, help: 'end the delay of a job. A pause and the limits still apply' },
     empty: { help: 'delete all waiting and delayed jobs, after a confirmation' },
     requeue: { value: 'JOB', multiple: true, help: 'retry a failed job at its original position, with its attempts reset' },
     discard: { value: 'JOB', multiple: true, help: 'delete a failed job' },
     pause: { help: 'stop all workers from taking jobs. Running jobs finish, and producers can still add jobs' },
-    resume: { help: 'end the pause' },
+    for: { value: 'TIME', help: 'let --pause end by itself after TIME, such as 10s. It never shortens another pause' },
+    resume: { help: 'end the pause, also a timed one' },
     'running-max': { value: 'N', help: 'let all workers together run at most N jobs at a time; none removes the limit' },
     rate: {
       value: 'N/TIME',
@@ -92,15 +97,22 @@ In a PriorityQueue whose priorities are timestamps, jobs with a future one are c
 type Options = ParsedOptionValues<typeof SYNTAX.options>
 
 export async function runQueue(args: readonly string[], environment: Environment): Promise<number> {
-  const given = readCommandLine(SYNTAX, args, environment)
+  // `--pause=10s` gets the same advice as `--pause 10s`.
+  const words = args.flatMap((word) => (/^--pause=\d/.test(word) ? word.split('=') : word))
+  const given = readCommandLine(SYNTAX, words, environment)
   if (given === null) return 0
   const { values, positionals } = given
   const [path] = positionals
+  const time = values.pause && positionals.find((word) => readDuration(word, 1) !== null)
+  if (time)
+    throw new CommandError(
+      `--pause takes no value. For a pause that ends by itself, give --pause --for ${/[a-z]/i.test(time) ? shellQuote(time) : `${time}s`}`,
+    )
   if (path === undefined || positionals.length > 1) throw new CommandError('Expected one path, as in tskeeper queue /mails')
   const actions = ACTIONS.filter((name) => values[name] !== undefined).map((name) => `--${name}`)
   if (actions.length > 1 && actions.join(' ') !== '--running-max --rate')
     throw new CommandError(`Give only one of ${actions.slice(0, -1).join(', ')} and ${actions.at(-1)}`)
-  const [page, limits] = [pageRequestOf(values), limitsOf(values)]
+  const [page, limits, durationMs] = [pageRequestOf(values), limitsOf(values), pauseDurationOf(values)]
   checkJobs(path, values)
   await using client = await openSession(new ConnectSettings(values, environment))
   try {
@@ -116,9 +128,9 @@ export async function runQueue(args: readonly string[], environment: Environment
       await printQueues(client, path, below, values.json === true, environment)
       return 0
     }
-    if (queue === null || (isParent && !(await removesSetting(client, path, values, limits))))
+    if (queue === null || (isParent && !(await mayChangeSetting(client, queue, below, values, limits))))
       throw new CommandError(`${below === null ? '' : noQueueText(path, below)}Nothing was changed. Name one of these queues`)
-    if (values.pause || values.resume) return await pauseOrResume(client, queue, below === null, values, environment)
+    if (values.pause || values.resume) return await pauseOrResume(client, queue, below === null, durationMs, values, environment)
     if (limits !== null) return await setLimits(client, queue, below === null, limits, values, environment)
     if (below !== null && !isMissing) environment.error(noQueueText(path, below))
     if (values.job !== undefined) return await showJob(queue, values.job, values, environment)
@@ -135,8 +147,10 @@ export async function runQueue(args: readonly string[], environment: Environment
     if (limits !== null && error.path === path && error.message.includes(ADMISSIONS_NODE))
       throw new CommandError(shownText(error.message))
     const change = values['run-now'] === undefined ? 'Without acl.inherit, changing a protected queue' : 'Moving a protected job'
-    const advice = `set TSKEEPER_AUTH='digest user:password'. ${change} needs the permission admin`
-    throw new CommandError(`No permission for ${shownText(error.path ?? path)}: ${advice}`)
+    const node = error.path ?? path
+    // For a masked ACL the recipe advises its option `acl`, which the command lacks.
+    const cause = error.message.includes('permission admin') ? `${change} needs the permission admin on ${node}` : error.message
+    throw new CommandError(`No permission for ${shownText(node)}: set TSKEEPER_AUTH='digest user:password'\n${shownText(cause)}`)
   }
 }
 
@@ -173,16 +187,31 @@ function limitsOf({ 'running-max': runningMax, rate }: Options): Partial<QueueLi
   }
 }
 
+/** Null unless the options ask for a timed pause. */
+function pauseDurationOf({ pause, for: time }: Options): number | null {
+  if (time === undefined) return null
+  if (!pause) throw new CommandError('--for needs --pause, as in --pause --for 10s')
+  const durationMs = Math.round(readDuration(time) ?? 0)
+  if (durationMs >= 1 && durationMs <= WINDOW_MS_MAX) return durationMs
+  throw new CommandError(`--for is "${shownText(time)}". Give a time with a unit, from 1ms to a year, such as 10s or 1h30m`)
+}
+
 /** Checks all jobs before the first one is changed. */
 function checkJobs(path: string, values: Options): void {
+  if (values.force && values.cancel === undefined) throw new CommandError('--force needs --cancel')
   const directories = [`${path}/${ENTRIES_DIRECTORY}`, `${path}/failed/${ENTRIES_DIRECTORY}`]
   const isPath = (job: string): boolean =>
     directories.some((directory) => job === `${directory}/${baseName(job)}`) && parseEntryName(baseName(job)) !== null
+  const isValid = (job: ReturnType<typeof selectorOf>): boolean =>
+    typeof job === 'string'
+      ? isJobId(job) || isPath(job)
+      : job.deduplicationKey !== '' && job.deduplicationKey.length <= KEY_LENGTH_MAX
   for (const action of ['job', 'cancel', 'run-now'] as const) {
-    const wrong = [values[action] ?? []].flat().find((job) => !isJobId(job) && !isPath(job))
+    const wrong = [values[action] ?? []].flat().find((job) => !isValid(selectorOf(job)))
     if (wrong === undefined) continue
     const advice = wrong === 'all' && action === 'cancel' ? '--empty cancels all jobs' : '--waiting and --delayed list the ids'
-    throw new CommandError(shownText(`--${action} is "${wrong}". Give the id or the path of a job of ${path}: ${advice}`))
+    const forms = `key=KEY with a key of 1 to ${KEY_LENGTH_MAX} characters, or the id or the path of a job of ${path}`
+    throw new CommandError(shownText(`--${action} is "${wrong}". Give ${forms}: ${advice}`))
   }
 }
 
@@ -195,14 +224,22 @@ async function queuesBelow(client: ZooKeeper, path: string): Promise<QueueSearch
   return await findQueues(client, path)
 }
 
-/** Whether the command removes a pause or limits that exist. A program may have put them on a parent of queues by mistake. */
-async function removesSetting(
+/**
+ * Whether the command changes a pause or limits, and may do so above queues. The recipe's rule decides whether the path is a queue itself,
+ * but the command's search goes further. A setting that exists can always be removed.
+ */
+async function mayChangeSetting(
   client: ZooKeeper,
-  path: string,
+  queue: DelayQueue,
+  below: QueueSearch,
   values: Options,
   limits: Partial<QueueLimits> | null,
 ): Promise<boolean> {
-  if (values.resume) return await hasChild(client, path, PAUSE_NODE)
+  const { path } = queue
+  if (!values.pause && !values.resume && limits === null) return false
+  if (below.paths.every((each) => each === `${path}/${DEAD_LETTER_DIRECTORY}`) || (await maintenanceOf(queue).hasParts()))
+    return true
+  if (values.resume) return (await hasChild(client, path, PAUSE_NODE)) || (await hasChild(client, path, TIMED_PAUSE_NODE))
   return limits !== null && Object.values(limits).every((limit) => limit === null) && (await hasChild(client, path, LIMITS_NODE))
 }
 
@@ -243,38 +280,56 @@ async function pauseOrResume(
   client: ZooKeeper,
   queue: DelayQueue,
   isUsed: boolean,
+  durationMs: number | null,
   values: Options,
   environment: Environment,
 ): Promise<number> {
   const { path } = queue
   const isPaused = values.pause === true
-  const wasPaused = await queue.isPaused().catch(ignoreErrorCodes('NO_AUTH'))
+  const before = await pauseOf(client, queue)
   if (!isUsed && isPaused) await warnOfUnusedQueue(client, path, 'paused', environment)
-  await (isPaused ? queue.pause() : queue.resume())
-  const change = isPaused ? 'is paused. Running jobs finish, and --resume ends the pause' : 'is resumed'
-  const text = wasPaused !== isPaused ? change : isPaused ? 'was already paused' : 'was not paused'
-  environment.out(`${shownText(values.json ? JSON.stringify({ path, isPaused }) : `${path} ${text}`)}\n`)
+  await (isPaused ? queue.pause(durationMs === null ? {} : { durationMs }) : queue.resume())
+  // Another pause may last longer than the one that was asked for.
+  const { pausedUntilMs } = durationMs === null ? NO_PAUSE : await readerOf(client).pause(path)
+  const end = pausedUntilMs === null ? '' : ` ${untilText(pausedUntilMs)}`
+  const change = isPaused ? `is paused${end}. Running jobs finish, and --resume ends the pause` : 'is resumed'
+  const same = isPaused ? `was already paused${durationMs === null ? '' : ', and stays so until --resume'}` : 'was not paused'
+  const text = before.isPaused === isPaused && before.pausedUntilMs === null ? same : change
+  environment.out(`${shownText(values.json ? JSON.stringify({ path, isPaused, pausedUntilMs }) : `${path} ${text}`)}\n`)
   return 0
+}
+
+function readerOf(client: ZooKeeper): RecipeStateReader {
+  return new RecipeStateReader(new ClientRecipeSource(client, Number.POSITIVE_INFINITY), RUNNING_MAX)
+}
+
+async function pauseOf(client: ZooKeeper, queue: DelayQueue): Promise<PauseState> {
+  const pause = await readerOf(client).pause(queue.path)
+  // Only the recipe asks the servers' clock whether a timed pause is over.
+  return pause.pausedUntilMs === null || (await queue.isPaused()) ? pause : NO_PAUSE
 }
 
 async function show(client: ZooKeeper, queue: DelayQueue, values: Options, environment: Environment): Promise<void> {
   const counts = await queue.jobCounts()
   // This lists only the claims, whose number depends on the workers and not on the backlog.
-  const reader = new RecipeStateReader(new ClientRecipeSource(client, Number.POSITIVE_INFINITY), RUNNING_MAX)
+  const reader = readerOf(client)
   const running = values.failed && !values.json ? [] : await reader.runningJobs(queue.path)
-  const { isPaused, pausedAtMs } = await reader.pause(queue.path)
+  const pause = await pauseOf(client, queue)
+  const { isPaused, pausedAtMs, pausedUntilMs } = pause
   const limits = await reader.limits(queue.path)
-  const { oldestWaitingMs, ...states } = counts
+  const { oldestWaitingMs, oldestAgeMs, ...states } = counts
   const age = oldestWaitingMs === null ? '' : `, the oldest for ${durationText(oldestWaitingMs)}`
   const lines = Object.entries(states).map(([state, count]) => `${state.padEnd(9)}${count}${state === 'waiting' ? age : ''}\n`)
-  if (pausedAtMs !== null) lines.push(`paused   since ${sinceText(pausedAtMs)}. --resume ends the pause\n`)
+  const end = pausedUntilMs === null ? '' : ` ${untilText(pausedUntilMs)}`
+  if (pausedAtMs !== null) lines.push(`paused   since ${sinceText(pausedAtMs)}${end}. --resume ends the pause\n`)
   else if (isPaused === null) lines.push('paused   unknown (no permission)\n')
   const limited = limits === null ? 'unknown (no permission)' : limitsText(limits)
   if (limited !== '') lines.push(`limits   ${limited}\n`)
+  if (oldestAgeMs !== null) lines.push(`age      ${durationText(oldestAgeMs)} since the oldest unfinished job was first due\n`)
   // All jobs together may not fit in memory, so the JSON is printed in parts, too.
   environment.out(
     values.json
-      ? `${shownText(JSON.stringify({ path: queue.path, ...counts, isPaused, pausedAtMs, limits })).slice(0, -1)},"failures":[`
+      ? `${shownText(JSON.stringify({ path: queue.path, ...counts, ...pause, limits })).slice(0, -1)},"failures":[`
       : lines.join(''),
   )
   let count = 0

@@ -5,6 +5,8 @@ import type { JobState } from './job-queries.ts'
 export interface QueueMaintenance {
   /** The counts and the names of the first few jobs. Null unless the servers have an index, so it never lists the queue. */
   summary(): Promise<QueueSummary | null>
+  /** Whether `pause` and `setLimits` take the path for a queue, whatever lies below it. */
+  hasParts(): Promise<boolean>
   /** Deletes the jobs that are waiting or delayed at the start. */
   readonly cancelAll: (progress: JobProgress) => Promise<void>
   /**

@@ -10,18 +10,20 @@ const SEARCHED_MAX = 256
 const CHILDREN_MAX = 100_000
 const PARTS = [layouts.ENTRIES_DIRECTORY, layouts.CLAIMS_DIRECTORY, layouts.RECEIPTS_DIRECTORY, layouts.WAITING_DIRECTORY]
 
-/** Rejects if `path` is no queue, and a queue lies below it. Passes whatever it may not read. `verb` is `paused` or `limited`. */
-export async function refuseParentOfQueues(zk: ZooKeeper, path: string, verb: string, signal: AbortSignal): Promise<void> {
-  const statOf = (node: string): Promise<Stat | null | 'unreadable'> =>
-    retryAcrossSessions(zk, signal, () => zk.exists(node)).catch((error: unknown) =>
-      isZooKeeperError(error, 'NO_AUTH') ? 'unreadable' : Promise.reject(error),
-    )
+/** Whether `path` has a directory of a queue. Then it is a queue itself, whatever lies below it. */
+export async function hasQueueParts(zk: ZooKeeper, path: string, signal: AbortSignal): Promise<boolean> {
   /** A directory with `entries` of its own is a queue that only has a part's name. */
   const isPart = async (node: string): Promise<boolean> =>
-    (await statOf(node)) !== null &&
-    [null, 'unreadable'].includes((await statOf(`${node}/${layouts.ENTRIES_DIRECTORY}`)) as never)
+    (await readStat(zk, node, signal)) !== null &&
+    [null, 'unreadable'].includes((await readStat(zk, `${node}/${layouts.ENTRIES_DIRECTORY}`, signal)) as never)
   const own = [...PARTS, `${layouts.DEAD_LETTER_DIRECTORY}/reasons`]
-  if ((await Promise.all(own.map((name) => isPart(`${path}/${name}`)))).includes(true)) return
+  return (await Promise.all(own.map((name) => isPart(`${path}/${name}`)))).includes(true)
+}
+
+/** Rejects if `path` is no queue, and a queue lies below it. Passes whatever it may not read. `verb` is `paused` or `limited`. */
+export async function refuseParentOfQueues(zk: ZooKeeper, path: string, verb: string, signal: AbortSignal): Promise<void> {
+  if (await hasQueueParts(zk, path, signal)) return
+  const statOf = (node: string) => readStat(zk, node, signal)
   const childrenOf = async (node: string): Promise<string[]> => {
     const stat = await statOf(node)
     if (stat === null || stat === 'unreadable' || stat.numChildren === 0 || stat.numChildren > CHILDREN_MAX) return []
@@ -46,4 +48,10 @@ export async function refuseParentOfQueues(zk: ZooKeeper, path: string, verb: st
     left -= level.length
     level = (await Promise.all(level.map(childrenOf))).flat()
   }
+}
+
+function readStat(zk: ZooKeeper, path: string, signal: AbortSignal): Promise<Stat | null | 'unreadable'> {
+  return retryAcrossSessions(zk, signal, () => zk.exists(path)).catch((error: unknown) =>
+    isZooKeeperError(error, 'NO_AUTH') ? 'unreadable' : Promise.reject(error),
+  )
 }

@@ -20,6 +20,7 @@ import { WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
 import { compareEntries, type EntryName, jobIdOf, parseEntryName, requeuedEntryName } from '../entry-name.ts'
 import { EntryQueue } from '../entry-queue.ts'
 import { failureReasonPath } from '../failure-reasons.ts'
+import { hasQueueParts } from '../parent-of-queues.ts'
 import { settingAcl } from '../queue-setting.ts'
 import { type JobQueue, type Removal, removeUnclaimed } from './cancel-jobs.ts'
 import { readFailedJob } from './job-inspection.ts'
@@ -41,6 +42,7 @@ export function maintenanceOf<T>(queue: EntryQueue<T>): checks.queues.QueueMaint
   const step = stepsOf(queue.zk, `maintaining ${queue.path}`, undefined)
   return {
     summary: () => step((signal) => summaryOf(queue, signal)),
+    hasParts: () => step((signal) => hasQueueParts(queue.zk, queue.path, signal)),
     cancelAll: (progress) => cancelAll(queue, step, progress),
     changeFailed: (action, words, progress) => changeFailed(queue, action, new Set(words), step, progress),
   }
@@ -242,7 +244,7 @@ async function protectClaimsDirectory(zk: ZooKeeper, queue: string, signal: Abor
   // A worker may have put its claim there meanwhile, which must stay.
   await zk.delete(marker)
   await unless(['NOT_EMPTY', 'NO_NODE'], zk.delete(claims))
-  throw new ZooKeeperError('NO_AUTH', `the ACL of ${queue} is masked`, { path: queue })
+  throw new ZooKeeperError('NO_AUTH', `copying the ACL of ${queue} needs the permission admin`, { path: queue })
 }
 
 function unless<T>(codes: readonly ZooKeeperError['code'][], result: Promise<T>): Promise<T | null> {

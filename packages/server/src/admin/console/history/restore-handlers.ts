@@ -14,6 +14,7 @@ import {
   parseEntryName,
   recogniseScheduleRecord,
   SCHEDULE_RECORD_NODE,
+  TIMED_PAUSE_NODE,
 } from '@tskeeper/protocol/layouts'
 import { baseName, DELIBERATELY_OPEN_ACL, isOpenAcl, Perm, parentPath, withoutTemporaryEntries } from '@tskeeper/protocol/server'
 import type { ChangePlace, NodeReply, RestorationReply, VersionReply } from '../api.ts'
@@ -50,6 +51,7 @@ export function restoreHandlers(deps: ConsoleDeps, members: MemberQueryClient, e
     }),
     'GET restoration': jsonHandler(async (call): Promise<RestorationReply> => {
       const location = locationOf(call)
+      refuseTimedPause(location.path)
       const node = presentNode(deps, call, location.path)
       const version = await readVersion(deps, members, call, location, !hasSameAcl(deps, location))
       const data = base64Of(version.data)
@@ -65,6 +67,7 @@ export function restoreHandlers(deps: ConsoleDeps, members: MemberQueryClient, e
     'POST restore': edits.edit(async (editor, call) => {
       const { body } = call
       const path = checkedPath(bodyStringField(body, 'path'))
+      refuseTimedPause(path)
       const zxid = bodyIntegerField(body, 'zxid')
       const seenZxid = body['mzxid'] === null ? null : bodyIntegerField(body, 'mzxid')
       const location = { path, zxid, part: bodyIntegerField(body, 'part') }
@@ -88,6 +91,15 @@ export function restoreHandlers(deps: ConsoleDeps, members: MemberQueryClient, e
       return reply
     }),
   }
+}
+
+/** A timed pause counts from its node's ctime, which a restore cannot bring back. */
+function refuseTimedPause(path: string): void {
+  if (baseName(path) === TIMED_PAUSE_NODE)
+    throw new Refused(
+      'conflict',
+      `${path} is a timed pause, which would begin again. For a new one, run tskeeper queue with --pause --for TIME.`,
+    )
 }
 
 /** Says what restoring the data does to a queue or a schedule; null for other nodes. */
