@@ -1,6 +1,7 @@
 // Tests how `revert` spares queues, pauses, schedules and counters, and what it says when it reverts them.
 
 import { execFileSync } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { CREATOR_ALL_ACL, connect, type ZooKeeper } from '@tskeeper/client'
 import { SeededRandom } from '@tskeeper/core'
@@ -201,6 +202,54 @@ test('pauses, schedules and counters keep their state but not a wrong ACL, and a
   expect(texts).toEqual(['5', '2', '1', record(5000), ''])
   expect((await zk.getAcl('/app/numbers')).acl).toMatchObject([{ perms: 31 }])
 })
+
+test.each([['/app'], ['/app', '--include', '/app'], ['/app/mails']])(
+  'a revert of %s revives no timed pause',
+  async (path, ...more) => {
+    await using stage = await start()
+    const { zk } = stage
+    const queue = new FifoQueue(zk, '/app/mails')
+    await queue.put('job')
+    await queue.pause({ durationMs: 3_600_000 })
+    const to = await stage.mistake()
+    const revert = async () => expect((await stage.run(stage.argsOf(path, to, ...more))).code).toBe(0)
+    await queue.resume()
+    await revert()
+    expect(await queue.isPaused()).toBe(false)
+    await zk.create('/app/mails/_tskeeper_paused_for', '1')
+    await revert()
+    expect((await zk.get('/app/mails/_tskeeper_paused_for')).text()).toBe('1')
+    await zk.delete('/app/mails', { recursive: true })
+    await revert()
+    expect([await queue.isPaused(), await queue.size()]).toEqual([false, 1])
+  },
+)
+
+test('a newer timed pause stays, unless the revert names its queue', async () => {
+  await using stage = await start()
+  const queue = new FifoQueue(stage.zk, '/app/mails')
+  await queue.put('job')
+  const to = await stage.mistake()
+  await queue.pause({ durationMs: 3_600_000 })
+  expect([(await stage.run(stage.argsOf('/app', to))).effects, await queue.isPaused()]).toEqual([[], true])
+  const { effects } = await stage.run(stage.argsOf('/app/mails', to))
+  expect([effects, await queue.isPaused()]).toEqual([['ends the timed pause of the queue /app/mails'], false])
+})
+
+test.each(['cp -r -c /app/mails /copy', 'mv /app/mails /copy', 'import FILE /copy'])(
+  '%s begins no timed pause again',
+  async (line) => {
+    await using stage = await start()
+    const { zk } = stage
+    await zk.create('/app/mails/entries/entry-100-0000000000', 'job', { withParents: true })
+    await new FifoQueue(zk, '/app/mails').pause({ durationMs: 3_600_000 })
+    const file = join(stage.data, '../mails.jsonl')
+    writeFileSync(file, (await stage.run(['shell', 'export', '/app/mails'])).out)
+    const { code, error } = await stage.run(`shell ${line}`.split(' ').map((word) => (word === 'FILE' ? file : word)))
+    expect([code, error]).toEqual([0, expect.stringContaining('/copy/_tskeeper_paused_for is left out')])
+    expect([await zk.children('/copy'), (await zk.exists('/app/mails')) === null]).toEqual([['entries'], line.startsWith('mv')])
+  },
+)
 
 test('deleted recipes come back without repeating work, and a drained queue stays away', async () => {
   await using stage = await start({ 'znode.container.checkIntervalMs': 50 })

@@ -28,7 +28,7 @@ export interface JobNode {
   readonly entry: layouts.EntryName
 }
 
-const { CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY, ENTRIES_DIRECTORY, LIMITS_NODE, PAUSE_NODE } = layouts
+const { CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY, ENTRIES_DIRECTORY, LIMITS_NODE, PAUSE_NODE, TIMED_PAUSE_NODE } = layouts
 export const QUEUE_DIRECTORIES: readonly string[] = [ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, layouts.RECEIPTS_DIRECTORY]
 /** The ephemeral child that an `AtomicCounter` has while a client that has written to it is connected. */
 export const WRITER_MARKER: RegExp = /^_u_[\da-f-]{36}$/
@@ -60,7 +60,8 @@ export function findRecipeNodes(
     // A whole queue may be called `receipts`, too.
     const isDirectory = QUEUE_DIRECTORIES.includes(name) && isContainer && !holders.has(path)
     if (job !== null) queues.add(job.queue)
-    else if (name === PAUSE_NODE || name === LIMITS_NODE || (isDirectory && !shared.has(parent))) queues.add(parent)
+    else if ([PAUSE_NODE, TIMED_PAUSE_NODE, LIMITS_NODE].includes(name) || (isDirectory && !shared.has(parent)))
+      queues.add(parent)
     else if (name === layouts.SCHEDULE_RECORD_NODE && hasNumber(path, 'schedule')) schedules.add(parent)
     else if (WRITER_MARKER.test(name)) counters.add(parent)
   }

@@ -1,8 +1,9 @@
 // Says in words what a revert does to queues, pauses, schedules and counters, whose nodes mean little to the reader of a plan.
 
+import { decodeText } from '@tskeeper/client'
 import { baseName } from '@tskeeper/protocol'
 import { hexText, shellQuote, shownText } from '@tskeeper/protocol/basics'
-import { dueMs, LIMITS_NODE, PAUSE_NODE } from '@tskeeper/protocol/layouts'
+import { dueMs, LIMITS_NODE, PAUSE_NODE, parsePauseDuration, pauseRestMs, TIMED_PAUSE_NODE } from '@tskeeper/protocol/layouts'
 import { truncatedPathList } from '../subtree/subtree-diff.ts'
 import { timeText } from '../text/time-arguments.ts'
 import { claimOf, type JobNode, jobNodeAt, type Recipe, type RevertedTrees, stateNumberOf } from './recipe-nodes.ts'
@@ -37,7 +38,7 @@ export function effectsText(steps: readonly RevertStep[], found: SparedRecipes, 
       continue
     }
     if (recipe === undefined) continue
-    const text = { queue: settingText, schedule: scheduleText, counter: counterText }[recipe.kind](step, recipe)
+    const text = { queue: settingText, schedule: scheduleText, counter: counterText }[recipe.kind](step, recipe, nowMs)
     if (text !== null) effects.push({ path: recipe.path, text })
   }
   for (const [path, jobs] of queues) effects.push({ path, text: jobsText(path, jobs, found) })
@@ -141,7 +142,14 @@ function listText(items: readonly string[]): string {
   return items.length < 2 ? items.join() : `${items.slice(0, -1).join(', ')} and ${items.at(-1)}`
 }
 
-function settingText({ type, path }: RevertStep, queue: Recipe): string | null {
+function settingText(step: RevertStep, queue: Recipe, nowMs: number): string | null {
+  const { type, path } = step
+  if (step.type === 'delete' && baseName(path) === TIMED_PAUSE_NODE) {
+    const durationMs = parsePauseDuration(decodeText(step.now.data ?? new Uint8Array(0)))
+    return pauseRestMs(durationMs, step.now.stat.ctime, nowMs) > 0
+      ? `ends the timed pause of the queue ${shownText(queue.path)}`
+      : null
+  }
   if (baseName(path) === LIMITS_NODE)
     return `${type === 'create' ? 'brings back' : type === 'set' ? 'changes' : 'removes'} the limits of the queue ${shownText(queue.path)}`
   if (baseName(path) !== PAUSE_NODE || type === 'set') return null

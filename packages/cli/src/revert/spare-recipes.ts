@@ -10,7 +10,7 @@
 import type { PastNode } from '@tskeeper/history/past-tree'
 import { isSameNodeData } from '@tskeeper/history/tree-difference'
 import { baseName, parentPath } from '@tskeeper/protocol'
-import { LIMITS_NODE, PAUSE_NODE } from '@tskeeper/protocol/layouts'
+import { LIMITS_NODE, PAUSE_NODE, TIMED_PAUSE_NODE } from '@tskeeper/protocol/layouts'
 import { RecipeHistory } from './recipe-history.ts'
 import {
   aliasesOf,
@@ -82,6 +82,8 @@ function findSpared(trees: RevertedSubtree, history: RecipeHistory, source: Reve
   const target = new Map(trees.past)
   const [spared, staying] = [new Set<string>(), new Set<string>()]
   for (const [path, recipe] of recipes) {
+    // A timed pause counts from its node's ctime, so it would begin again.
+    if (trees.past.has(path) && path.split('/').includes(TIMED_PAUSE_NODE)) spared.add(path)
     if (!isProtected(path, recipe)) continue
     const [past, live] = [trees.past.get(path), now.get(path)]
     if (recipe.kind === 'queue') {

@@ -2,6 +2,7 @@
 
 import { internalChecks, type Stat, type ZooKeeper } from '@tskeeper/client'
 import { type Acl, baseName, childPath, counterAfterName, Perm, PIN_NAME, parentPath, READ_ACL } from '@tskeeper/protocol'
+import { TIMED_PAUSE_NODE } from '@tskeeper/protocol/layouts'
 import { ShellError } from '../command/shell-error.ts'
 import type { ChangePlan, PlanStep } from './change-plan.ts'
 import { type AclCopyPolicy, aclForExistingNode } from './copied-acls.ts'
@@ -69,7 +70,8 @@ export async function planSubtreeCopy(
   const children = new Map<string, string[]>()
   for (const record of records) {
     const path = absolutePathUnder(target.root, record.path)
-    if (record.kind === 'persistent') wanted.set(path, target.acls === 'none' ? { ...record, acl: null } : record)
+    if (isTimedPause(record.path)) target.warn(`${path} is left out, because a copy would begin the queue's timed pause again`)
+    else if (record.kind === 'persistent') wanted.set(path, target.acls === 'none' ? { ...record, acl: null } : record)
     if (record.path === '/') continue
     children.getOrInsert(parentPath(path), []).push(path)
   }
@@ -144,6 +146,11 @@ export async function planSubtreeCopy(
   if (parent !== undefined && !present.has(target.root) && wanted.has(target.root))
     counters.push(await parentCounter(target, sequenceCounterOf(parent), source))
   return { steps, existing: paths.filter((path) => path !== '/' && present.has(path)), isTopKept, counters, keptAcls }
+}
+
+/** Whether a relative path is a queue's timed pause, which counts from its node's ctime. */
+export function isTimedPause(path: string): boolean {
+  return path.split('/').includes(TIMED_PAUSE_NODE)
 }
 
 /** Throws if the plan creates a TTL node, and the servers have none. */

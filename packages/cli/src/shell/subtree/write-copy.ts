@@ -3,7 +3,13 @@
 import type { OptionSpec } from '../../command/option-parser.ts'
 import { ShellError } from '../../command/shell-error.ts'
 import { applyPlan } from '../../subtree/apply-plan.ts'
-import { addSequenceCounterRaises, type CopyDestination, type NodeRef, type SubtreeCopyPlan } from '../../subtree/copy-plan.ts'
+import {
+  addSequenceCounterRaises,
+  type CopyDestination,
+  isTimedPause,
+  type NodeRef,
+  type SubtreeCopyPlan,
+} from '../../subtree/copy-plan.ts'
 import { absolutePathUnder, collectSubtree, type NodeRecordWithStat } from '../../subtree/node-record.ts'
 import { parseCounterPolicy } from '../../subtree/sequence-counters.ts'
 import type { SubtreeChangeContext } from '../../subtree/signal-interruption.ts'
@@ -91,7 +97,7 @@ export async function verifyCopy(
     collectSubtree(target.client, target.path, closed.size === 0 ? reading : { ...reading, onHidden: () => undefined }),
   ])
   const found = diffSubtrees(sourceNodes, targetNodes).filter(({ sign, path }) => {
-    const isCopied = isDeep || path === '/'
+    const isCopied = (isDeep || path === '/') && !isTimedPause(path)
     return sign !== '+' && isCopied && sourceNodes.get(path)?.kind !== 'ephemeral'
   })
   const differences = found.filter(
