@@ -117,6 +117,27 @@ test('failed jobs have pages with their reasons, Back returns to the page, and c
   await stage.checkWidths('failed-jobs')
 })
 
+test("a queue shows the end of a timed pause and its jobs' ages, and no pause that is over", async () => {
+  const { page, client } = stage
+  const queue = new FifoQueue(client, '/aged/hooks')
+  const time = (Date.now() - 3 * 86_400_000).toString(16).padStart(12, '0')
+  const id = `${time.slice(0, 8)}-${time.slice(8)}-7000-8000-000000000000`
+  await client.create(`/aged/hooks/entries/_c_${id}-entry-000000000000000-0000000000`, 'old', { withParents: true })
+  await queue.pause({ durationMs: 5.5 * 3_600_000 })
+  await stage.open('#/tree/aged')
+  await page.getByRole('row', { name: /hooks paused until .*\d:\d\d.* none 3 d/ }).waitFor()
+  await stage.checkWidths('timed-pauses')
+  await stage.open('#/tree/aged/hooks')
+  const view = page.getByRole('region', { name: 'Queue', exact: true })
+  for (const text of [/The pause ends in 5 h/, /Oldest job3 d/]) await view.getByText(text).waitFor()
+  await view.getByRole('group').getByText('Waiting').click()
+  await view.getByRole('row', { name: /old .* 3 d.* ago$/ }).waitFor()
+  await stage.checkWidths('timed-pause')
+  await client.set('/aged/hooks/_tskeeper_paused_for', '1')
+  await view.getByText('Workers take no jobs').waitFor({ state: 'detached' })
+  await view.getByText('To pause the queue').waitFor()
+})
+
 test('a rate, a timeout, a TTL and a quota are exact', async () => {
   const { page, client, ensemble } = stage
   await new FifoQueue(client, '/rated').setLimits({ rate: { count: 1000, windowMs: 1500 } })

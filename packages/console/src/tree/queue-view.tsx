@@ -32,7 +32,7 @@ interface QueueViewProps extends CommandTarget {
 }
 
 export function QueueView({ queue, page, nowMs, choice, connectOptions }: QueueViewProps): JSX.Element {
-  const { path, waiting, running, delayed, failed, total, isPaused, pausedAtMs, limits } = queue
+  const { path, waiting, running, delayed, failed, total, oldestAgeMs, isPaused, pausedAtMs, pausedUntilMs, limits } = queue
   const { state = null, cursors = [] } = choice ?? {}
   // The choice is part of the URL, so that Back returns to it from a job.
   const choose = (chosen: typeof state, after: readonly string[]): void =>
@@ -44,11 +44,11 @@ export function QueueView({ queue, page, nowMs, choice, connectOptions }: QueueV
     <>
       {isPaused === true && (
         <p class="paused-box">
-          <b>Paused</b> {ago(pausedAtMs, nowMs)}. Workers take no jobs, but producers can still add them.
+          <b>Paused</b> {ago(pausedAtMs, nowMs)}. {pausedUntilMs !== null && <>The pause ends {ahead(pausedUntilMs, nowMs)}. </>}Workers take no jobs, but producers can still add them.
         </p>
       )}
-      {isPaused === null && <p class="paused-box">An ACL hides the pause of this queue. Workers that may not read it keep taking jobs.</p>}
-      {limits === null && <p class="paused-box">An ACL hides the limits of this queue. Workers that may not read them ignore them.</p>}
+      {isPaused === null && <p class="paused-box">An ACL hides the pause of this queue.</p>}
+      {limits === null && <p class="paused-box">An ACL hides the limits of this queue.</p>}
       {limits !== null && limitsText(limits) !== '' && (
         <p class="recipe-parts">
           <b>Limits</b> for all workers together: {limitsText(limits)}
@@ -61,6 +61,12 @@ export function QueueView({ queue, page, nowMs, choice, connectOptions }: QueueV
             <dd>{knownCount(count)}</dd>
           </div>
         ))}
+        {oldestAgeMs !== null && (
+          <div>
+            <dt>Oldest job</dt>
+            <dd>{durationText(oldestAgeMs)}</dd>
+          </div>
+        )}
       </dl>
       {isPaused === false ? <Command purpose="pause the queue" text={command('--pause')} /> : <Command purpose="resume the queue" text={command('--resume')} />}
       {limits !== null && limitsText(limits) !== '' && <Command purpose="remove the limits" text={command('--running-max none --rate none')} />}
@@ -91,6 +97,10 @@ export function QueueView({ queue, page, nowMs, choice, connectOptions }: QueueV
       {state !== null && <Command purpose={`list the ${state} jobs`} text={command(`--${state}`)} />}
     </>
   )
+}
+
+function ahead(timeMs: number, nowMs: number): JSX.Element {
+  return <time title={timeText(timeMs)}>in {durationText(Math.max(0, timeMs - nowMs))}</time>
 }
 
 function Overview({ queue, nowMs }: { readonly queue: QueueState; readonly nowMs: number }): JSX.Element {
@@ -139,15 +149,16 @@ function JobList({ page: { state, jobs }, nowMs, isFirst }: { readonly page: Job
   const addresses = useAddresses(jobs)
   if (jobs.length === 0) return <p class="nothing">{`No ${isFirst ? '' : 'more '}${state} jobs.`}</p>
   const columns = {
-    waiting: ['Waiting job', 'Payload', 'Queued'],
-    delayed: ['Delayed job', 'Payload', 'Due'],
-    running: ['Running job', 'Payload', 'Worker', 'Started'],
+    waiting: ['Waiting job', 'Payload', 'Queued', 'First due'],
+    delayed: ['Delayed job', 'Payload', 'Due', 'First due'],
+    running: ['Running job', 'Payload', 'Worker', 'Started', 'First due'],
     failed: ['Failed job', 'Payload', 'Reason', 'Failed'],
   }
   const detailsOf = (job: JobView): JSX.Element[] => {
     if (job.failure !== undefined) return failureCells(job.failure, nowMs)
-    if (state === 'running') return [<Worker job={job} addresses={addresses} />, ago(job.startedAtMs, nowMs)]
-    return [state === 'waiting' ? ago(job.queuedAtMs, nowMs) : <time title={timeText(job.dueMs)}>in {durationText(Math.max(0, job.dueMs - nowMs))}</time>]
+    const firstDue = job.firstDueMs !== null && job.firstDueMs > nowMs ? ahead(job.firstDueMs, nowMs) : ago(job.firstDueMs, nowMs)
+    if (state === 'running') return [<Worker job={job} addresses={addresses} />, ago(job.startedAtMs, nowMs), firstDue]
+    return [state === 'waiting' ? ago(job.queuedAtMs, nowMs) : ahead(job.dueMs, nowMs), firstDue]
   }
   return (
     <>
@@ -236,18 +247,20 @@ export function QueueTable({ queues, connectOptions }: CommandTarget & { readonl
     <section class="panel recipe" aria-label="Queues">
       <h2>Queues</h2>
       <table class="cards queues">
-        <Head columns={['Queue', 'Waiting', 'Running', 'Delayed', 'Failed', 'Limits', 'Command']} />
+        <Head columns={['Queue', 'Waiting', 'Running', 'Delayed', 'Failed', 'Limits', 'Oldest job', 'Command']} />
         <tbody>
-          {queues.map(({ path: each, waiting, running, delayed, failed, total, isPaused, limits }) => (
+          {queues.map(({ path: each, waiting, running, delayed, failed, total, oldestAgeMs, isPaused, pausedUntilMs, limits }) => (
             <tr key={each}>
               <th scope="row">
                 <NodeLink path={each} text={each} /> {isPaused !== false && <b class="tag paused">{isPaused ? 'paused' : 'pause hidden'}</b>}
+                {pausedUntilMs !== null && ` until ${timeText(pausedUntilMs)}`}
               </th>
               <td data-label="Waiting">{waiting === null && total !== null ? `up to ${countText(total)}` : knownCount(waiting)}</td>
               <td data-label="Running">{knownCount(running)}</td>
               <td data-label="Delayed">{knownCount(delayed)}</td>
               <td data-label="Failed">{knownCount(failed)}</td>
               <td data-label="Limits">{limits === null ? HIDDEN : limitsText(limits) || 'none'}</td>
+              <td data-label="Oldest job">{oldestAgeMs === null ? '–' : durationText(oldestAgeMs)}</td>
               <td data-label="Command">
                 <CopyButton label={isPaused === false ? 'Copy --pause' : 'Copy --resume'} text={queueCommand(each, isPaused === false ? '--pause' : '--resume', connectOptions)} />
               </td>
