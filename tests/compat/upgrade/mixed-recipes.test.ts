@@ -89,6 +89,38 @@ test.each(FIRST)('the limits and claims in a queue of %s count for the other', a
   expect([await queue.poll(), await shared.poll()]).toEqual([null, null])
 })
 
+test.each(['put', 'attachPut'])(
+  "the previous release handles the jobs of today's %s, which keep their ids and ages",
+  async (call) => {
+    const [previous, today] = await connectBoth('the previous release')
+    const [old, queue] = [new previous.FifoQueue(previous.zk, '/jobs'), new today.FifoQueue(today.zk, '/jobs')]
+    const puts = [['run'], ['by id'], ['by key', { deduplicationKey: 'key' }], ['later', { delayMs: 3_600_000 }]] as const
+    const source = new today.FifoQueue(today.zk, '/source')
+    await source.put('first stage')
+    const stage = await source.take()
+    for (const [job, options] of puts) await (call === 'put' ? queue.put(job, options) : stage.attachPut(queue, job, options))
+    await stage.acknowledge()
+    const listed = await Array.fromAsync(queue.jobs('waiting'))
+    const ids = listed.map(({ id }) => id)
+    // The version of a UUID is its thirteenth digit.
+    expect(ids.map((id) => id[14])).toEqual(['7', '7', '7'])
+    expect((await Array.fromAsync(old.jobs('waiting'))).map(({ id }) => id)).toEqual(ids)
+    await old.put('again', { deduplicationKey: 'key' })
+    expect(await old.jobCounts()).toMatchObject({ waiting: 3, delayed: 1 })
+    expect([await old.cancel(ids[1] ?? null), await old.cancel({ deduplicationKey: 'key' })]).toEqual([true, true])
+    await (await old.take()).retry({ delayMs: 1 })
+    await (await old.take()).fail({ reason: 'refused' })
+    const [failure] = await old.failures()
+    expect([failure?.id, failure?.reason, await failure?.requeue()]).toEqual([ids[0], 'refused', true])
+    expect(await queue.job(ids[0] ?? null)).toMatchObject({ state: 'waiting', firstDueMs: listed[0]?.firstDueMs })
+    const [later] = await Array.fromAsync(old.jobs('delayed'))
+    expect(await old.runNow(later?.id ?? null)).toBe(true)
+    const [shutdown, ran] = [new AbortController(), [] as string[]]
+    await old.process((data) => void (ran.push(previous.decodeText(data)) === 2 && shutdown.abort()), { signal: shutdown.signal })
+    expect([ran, await queue.size()]).toEqual([['run', 'later'], 0])
+  },
+)
+
 describe.each([
   { leader: 'today', follower: 'today' },
   { leader: 'previous', follower: 'previous' },
@@ -189,6 +221,50 @@ describe.each([
       await untilEmpty('/reused')
     })
     expect([doubled, ran.length, new Set(ran).size]).toEqual([[], paths.size, paths.size])
+  })
+
+  /** Today's client on each member. */
+  const todaysSides = () => sides.filter((_, at) => at % 2 === 1)
+
+  test('attached puts add one job for each key, and each runs once', async () => {
+    const [queues, keys] = [queuesAt('/first'), numbers.slice(0, 20)]
+    await Promise.all([...keys, ...keys].sort().map(async (key) => queues[0]?.put(`${key}`)))
+    const shutdown = new AbortController()
+    const workers = Promise.all(
+      todaysSides().map(({ zk, FifoQueue, decodeText }) =>
+        new FifoQueue(zk, '/first').process(
+          (data, { attachPut }) => attachPut(new FifoQueue(zk, '/second'), data, { deduplicationKey: decodeText(data) }),
+          { concurrency: 4, signal: shutdown.signal },
+        ),
+      ),
+    )
+    await Promise.race([workers, untilEmpty('/first')]).finally(() => shutdown.abort())
+    await workers
+    const ran: number[] = []
+    await withWorkers(
+      '/second',
+      (job) => ran.push(Number(job)),
+      () => untilEmpty('/second'),
+    )
+    expect([ran.toSorted((left, right) => left - right), await queues[0]?.failed.size()]).toEqual([keys, 0])
+  })
+
+  test("a timed pause stops only today's workers, and ends by itself", async () => {
+    const [oldOnFollower, onFollower, oldOnLeader, onLeader] = queuesAt('/timed')
+    for (const job of 'abcd') await onFollower?.put(job)
+    await onFollower?.pause({ durationMs: 3_600_000 })
+    await Promise.all(sides.map(({ zk }) => zk.sync('/timed')))
+    expect([await onFollower?.poll(), await onLeader?.poll(), await oldOnLeader?.isPaused()]).toEqual([null, null, false])
+    for (const queue of [oldOnFollower, oldOnLeader]) await (await queue?.take())?.acknowledge()
+    await onLeader?.resume()
+    await onLeader?.pause({ durationMs: 300 })
+    const [{ zk }] = sides as [Side]
+    await Promise.all(sides.map(({ zk }) => zk.sync('/timed')))
+    const { ctime } = (await zk.get('/timed/_tskeeper_paused_for')).stat
+    const entries = await Promise.all([onFollower?.take(), onLeader?.take()])
+    await zk.sync('/timed')
+    for (const entry of entries)
+      expect((await zk.get(`${entry?.path.replace('entries', 'taken')}`)).stat.ctime).toBeGreaterThanOrEqual(ctime + 300)
   })
 
   test('runningMax holds for all workers together', async () => {
