@@ -325,7 +325,7 @@ async function show(client: ZooKeeper, queue: DelayQueue, values: Options, envir
   else if (isPaused === null) lines.push('paused   unknown (no permission)\n')
   const limited = limits === null ? 'unknown (no permission)' : limitsText(limits)
   if (limited !== '') lines.push(`limits   ${limited}\n`)
-  if (oldestAgeMs !== null) lines.push(`age      ${durationText(oldestAgeMs)} since the oldest unfinished job was first due\n`)
+  if (oldestAgeMs > 0) lines.push(`age      ${durationText(oldestAgeMs)} since the oldest unfinished job was first due\n`)
   // All jobs together may not fit in memory, so the JSON is printed in parts, too.
   environment.out(
     values.json

@@ -84,7 +84,7 @@ async function readRow(client: ZooKeeper, source: QueueSource, path: string): Pr
   const age = own && (await new DelayQueue(client, path).jobCounts().catch(ignoreErrorCodes('NO_AUTH')))
   const counts = {
     ...own,
-    ...(age && { oldestAgeMs: age.oldestAgeMs }),
+    ...(age && { oldestAgeMs: age.oldestAgeMs || null }),
     ...(dead && { failed: dead.waiting + dead.running + dead.delayed }),
   }
   const { waiting, running, delayed, failed, oldestAgeMs, isPaused, pausedAtMs, pausedUntilMs, limits } = {

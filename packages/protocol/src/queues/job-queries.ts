@@ -69,7 +69,7 @@ function count(index: JobIndex, { nowMs, isRankTime }: Clocked, scanMax: number)
   let first: EntryName | undefined
   for (let entry = index.ready.first, left = scanMax; entry !== undefined && left > 0; left--) {
     const { rank, retryAtMs, sequence } = entry
-    if (retryAtMs === 0 && isDue(entry) && sequence < (first?.sequence ?? Number.POSITIVE_INFINITY)) first = entry
+    if (retryAtMs === 0 && isDue(entry) && (first === undefined || sequence >>> 0 < first.sequence >>> 0)) first = entry
     const passed = entry
     const isNext = (other: EntryName): boolean => (retryAtMs === 0 ? other.rank > rank : compareEntries(other, passed) > 0)
     entry = index.ready.from(isNext).next().value

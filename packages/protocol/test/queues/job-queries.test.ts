@@ -30,7 +30,7 @@ test("counts follow the caller's clock, and name the first waiting job with and 
     expect(Math.min(...idTimes([...oldest, ...eldest].map((name) => model.index.get(name))))).toBe(Math.min(...idTimes(all)))
     const [plain] = sortedBy(
       waiting.filter(({ retryAtMs }) => retryAtMs === 0),
-      ({ sequence }) => sequence,
+      ({ sequence }) => sequence >>> 0,
     )
     const withTimes = waiting.filter((entry) => isDelayed({ retryAtMs: dueAtMs(entry, isRankTime) }))
     const [timed] = sortedBy(withTimes, (entry) => dueAtMs(entry, isRankTime))

@@ -122,7 +122,9 @@ export function retainQueueView(zk: ZooKeeper, directory: string): void {
 export function warnIfQueueTooLong(zk: ZooKeeper, directory: string, size: number, nameLength = 0): void {
   if (size <= BACKLOG_TESTED_MAX && nameLength <= NAME_LENGTH_MAX) return
   const excess =
-    size > BACKLOG_TESTED_MAX ? `${BACKLOG_TESTED_MAX} entries, the most that is tested on servers that do not hand out jobs` : '32 MiB of names and keys'
+    size > BACKLOG_TESTED_MAX
+      ? `${BACKLOG_TESTED_MAX} entries, the most that is tested on servers that do not hand out jobs`
+      : '32 MiB of names and keys'
   const advice = 'add consumers, or slow the producers down: a client cannot list a queue that exceeds its maxReplyBytes'
   checks.warn(`${parentPathOf(directory)} has more than ${excess}; ${advice}`, zk)
 }

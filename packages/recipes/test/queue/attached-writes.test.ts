@@ -216,7 +216,7 @@ test('mistakes are refused at once, and data is copied', async () => {
   expect(() => entry.attachPut(two, 'late')).toThrow(/has ended/)
 })
 
-test.for([
+test.each([
   { concurrency: 1, width: 70 },
   { concurrency: 30, width: 3 },
 ])('$concurrency jobs at once, each with $width keyed puts into other queues, end and leave few receipts', async (shape) => {

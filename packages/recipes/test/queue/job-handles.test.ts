@@ -47,7 +47,7 @@ test.each([FifoQueue, DelayQueue])('a delayed job has no age until it is due, an
   const { zk, beganMs, pass } = await withClock(world)
   const queue = new Queue(zk, PATH)
   await queue.put('job', { delayMs: HOUR_MS })
-  expect((await queue.jobCounts()).oldestAgeMs).toBeNull()
+  expect((await queue.jobCounts()).oldestAgeMs).toBe(0)
   pass(HOUR_MS + 5)
   expect([(await queue.take()).firstDueMs, (await queue.jobCounts()).oldestAgeMs]).toEqual([beganMs + HOUR_MS, 5])
 })

@@ -19,7 +19,7 @@ test('jobCounts tells the states apart, and a job waits from the time when it is
     delayed: 0,
     failed: 0,
     oldestWaitingMs: null,
-    oldestAgeMs: null,
+    oldestAgeMs: 0,
   })
   for (const hours of [9, 0, 0, 0, 3]) await queue.put('job', { delayMs: hours * HOUR_MS })
   await (await queue.take()).fail()

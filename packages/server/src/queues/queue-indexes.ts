@@ -18,8 +18,6 @@ const UNUSED_MS = 120_000
 const UNUSED_MS_PER_ENTRY = 10
 /** After memory has refused an index, no other is built for as long as clients use their fallback anyway. */
 const REFUSED_MS = 60_000
-/** The most queues that workers wait for without having seen a job. Any client can name such a path. */
-const EMPTY_QUEUES_MAX = 20_000
 
 export interface QueueIndexesDeps {
   readonly database: Database
@@ -43,7 +41,6 @@ export class QueueIndexes implements TreeChangeListener {
   private readonly byPath = new Map<string, Use>()
   /** Directories are found by the hashes of their paths, because empty ones are deleted and created again. */
   private readonly byHash = new Map<number, readonly { readonly use: Use; readonly directory: Directory }[]>()
-  private readonly empty = new Set<Use>()
   private readonly refusedUntilMs = new Map<string, number>()
   private readonly linesOf = new WeakMap<ClientConnection, Set<WorkerLine>>()
   private bytes = 0
@@ -133,13 +130,13 @@ export class QueueIndexes implements TreeChangeListener {
     const { tree } = this.database
     const { runtime } = this.deps
     const [directory, nowMs] = [tree.findPath(entries), runtime.clock.monotonicMs()]
-    if (nowMs < (this.refusedUntilMs.get(entries) ?? 0) || (directory === 0 && this.empty.size >= EMPTY_QUEUES_MAX)) return null
+    if (nowMs < (this.refusedUntilMs.get(entries) ?? 0)) return null
     const bytes = QUEUE_BYTES + 8 * entries.length
-    if (!this.deps.memory.takeIndex(bytes, this.bytes)) return null
+    // Any client can name a missing queue, so those get only the first half of the indexes' memory.
+    if (!this.deps.memory.takeIndex(bytes, directory === 0 ? 2 * this.bytes + bytes : this.bytes)) return null
     const use: Use = { queue: new ServedQueue(tree, entries), lines: [], usedMs: nowMs, bytes }
     this.bytes += bytes
     this.byPath.set(entries, use)
-    if (directory === 0) this.empty.add(use)
     for (const [hash, directory] of this.hashesOf(use))
       this.byHash.set(hash, [...(this.byHash.get(hash) ?? []), { use, directory }])
     tree.addCursor(this)
@@ -157,7 +154,6 @@ export class QueueIndexes implements TreeChangeListener {
     const name = queue.nameOf(directory, node)
     if (!(directory === 'entries' ? queue.index.add(name) : queue.index.setClaim(name, true))) return true
     if (!queue.isReady) queue.index.advance(this.deps.runtime.clock.nowMs(), 1)
-    if (this.empty.size > 0) this.empty.delete(use)
     use.bytes += bytesOf(name)
     this.bytes += bytesOf(name)
     if (!this.deps.memory.takeIndex(bytesOf(name), this.bytes)) this.refuse(use)
@@ -189,7 +185,6 @@ export class QueueIndexes implements TreeChangeListener {
     this.bytes -= use.bytes
     use.bytes = 0
     this.byPath.delete(use.queue.paths.entries)
-    this.empty.delete(use)
     for (const [hash] of this.hashesOf(use)) {
       const others = this.byHash.get(hash)?.filter((each) => each.use !== use) ?? []
       if (others.length === 0) this.byHash.delete(hash)

@@ -5,13 +5,7 @@
 // index has only applied changes, so the prepared ones are kept beside it, and end with the leader's role.
 
 import { type MultiContext, NodeField } from '@tskeeper/core'
-import {
-  ADMISSIONS_NODE,
-  ATTEMPT_NODE,
-  keyPrefixOf,
-  LIMITS_NODE,
-  TIMED_PAUSE_NODE,
-} from '@tskeeper/protocol/layouts'
+import { ADMISSIONS_NODE, ATTEMPT_NODE, keyPrefixOf, LIMITS_NODE, TIMED_PAUSE_NODE } from '@tskeeper/protocol/layouts'
 import {
   CLAIM_REQUEST_NAME,
   chooseJobs,

@@ -176,3 +176,13 @@ test.each(['while it is built', 'when the queue grows'])(
     expect(client.read(SIZE)).toBe(5)
   },
 )
+
+test.each([1, 5_000])(
+  'workers that wait for missing queues with names of %i letters leave memory for real ones',
+  async (length) => {
+    const meter = { ...fakeMemoryMeter(() => 100 * MIB), heapLimitBytes: () => MIB }
+    const client = fillQueue(await VirtualServer.start(LONG_SESSIONS, 0, undefined, meter), namesUpTo(100))
+    const answers = namesUpTo(100).map((name) => client.read(lookOf({ waits: true }), `/${'a'.repeat(length)}${name}/entries`))
+    expect([answers[0], answers.at(-1), client.read(SIZE)]).toMatchObject([{ size: 0 }, 'refused', 100])
+  },
+)

@@ -179,9 +179,9 @@ test('a request with corrupt or missing bytes gets a reply or loses its connecti
 })
 
 // A search for the last slash that backtracks would take minutes for this path.
-test('a path of 500 KB gets the answer of any missing queue', async () => {
+test('a path of 500 KB gets the answers of any other that is too long', async () => {
   const client = fillQueue(await VirtualServer.start({}))
   const path = `/${'a'.repeat(500_000)}/entries`
-  expect(client.write(marker(path))).toBe(ErrorCode.NO_NODE)
+  expect(client.write(marker(path))).toBe(ErrorCode.BAD_ARGUMENTS)
   expect(client.read({ kind: 'count', nowMs: 0, isRankTime: false }, path)).toMatchObject({ waiting: 0 })
 })

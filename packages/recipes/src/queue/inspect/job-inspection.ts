@@ -28,9 +28,9 @@ export interface JobCounts {
   readonly oldestWaitingMs: number | null
   /**
    * The age of the oldest unfinished job, from its `firstDueMs`. It also grows for a job that hangs, or is always retried or given back, so
-   * it reveals a stuck queue. Null if no job has been due, or this client may not read it.
+   * it reveals a stuck queue. 0 if no job has been due, or this client may not read it.
    */
-  readonly oldestAgeMs: number | null
+  readonly oldestAgeMs: number
 }
 
 /** A job in the queue `failed`. */
@@ -80,7 +80,7 @@ export async function countJobs<T>(queue: EntryQueue<T>, signal: AbortSignal): P
     .filter(({ entry }) => oldest.includes(entry.name))
     .map(({ entry, ctime }) => Math.max(ctime, queue.dueMs(entry)))
   const dueSince = jobs.map(({ entry, ctime }) => layouts.firstDueMs(entry, ctime, queue.isRankTime))
-  const oldestAgeMs = ageOf(dueSince.filter((timeMs) => timeMs <= nowMs || waiting + running > 0))
+  const oldestAgeMs = ageOf(dueSince.filter((timeMs) => timeMs <= nowMs || waiting + running > 0)) ?? 0
   return { waiting, running, delayed, failed, oldestWaitingMs: ageOf(waitingSince), oldestAgeMs }
 }
 
