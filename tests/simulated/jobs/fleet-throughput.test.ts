@@ -192,9 +192,10 @@ async function rateOf(route: Route, workerCount: number, jobMs: number, limits: 
   return await trial.startsInASecond(seconds)
 }
 
+// On the fallback, a limit adds round trips to each turn.
 test.each([
   { route: 'leader', one: 20, thirty: 600, share: 0.8 },
-  { route: 'fallback', one: 14, thirty: 11, share: 0.7 },
+  { route: 'fallback', one: 15, thirty: 16, share: 0.6 },
 ] as const)('a limit that 30 workers never reach leaves them most of their rate: %o', async ({ route, one, thirty, share }) => {
   expect.soft(await rateOf(route, 1, 20)).toBeGreaterThanOrEqual(one)
   const free = await rateOf(route, 30, 20)

@@ -2,7 +2,7 @@
 // disconnected until their sessions expire, and the servers lose their leader. TSKEEPER_SEED and TSKEEPER_JOB_RUNS choose the seeds.
 // With an odd seed the queue is long, so instances on the fallback follow it instead of listing it.
 
-import { TransactionBuilder, type ZooKeeper } from '@tskeeper/client'
+import { type TransactionOperation, ZooKeeper } from '@tskeeper/client'
 import { FifoQueue, type Period, ScheduledJob, TakenEntry, textCodec } from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
 import { patchMethod } from '../../../packages/simulator/src/probe/patch-method.ts'
@@ -164,11 +164,14 @@ test.each(RUNS)(
   (route, seed) => new Trial(seed, route).run(),
 )
 
-/** Changes the `set` operations of transactions. */
-function withSet(change: (path: string, data: unknown, options: unknown) => unknown[]): () => void {
-  return patchMethod(TransactionBuilder, 'set', (original) => {
-    return function (this: TransactionBuilder, path: string, data: unknown, options: unknown): unknown {
-      return original.apply(this, change(path, data, options))
+/** Changes the `set` operations of transactions whose path has this ending. */
+function withSet(ending: string, change: (data: unknown) => object): () => void {
+  return patchMethod(ZooKeeper, 'multi', (original) => {
+    return function (this: ZooKeeper, operations: readonly TransactionOperation[], options: unknown): unknown {
+      const changed = operations.map((each) =>
+        each.type === 'set' && each.path.endsWith(ending) ? { ...each, ...change(each.data) } : each,
+      )
+      return original.call(this, changed, options)
     }
   })
 }
@@ -189,18 +192,8 @@ const BUGS: readonly (readonly [bug: string, route: Route, violation: RegExp, pl
         }
       }),
   ],
-  [
-    'producers do not notice each other',
-    'fallback',
-    /same key/,
-    () => withSet((path, ...rest) => (path.endsWith('/receipts') ? [path, ''] : [path, ...rest])),
-  ],
-  [
-    'the record lags by a period',
-    'leader',
-    /ran again/,
-    () => withSet((path, data, options) => [path, path.endsWith('/record') ? earlier(data) : data, options]),
-  ],
+  ['producers do not notice each other', 'fallback', /same key/, () => withSet('/receipts', () => ({ version: -1 }))],
+  ['the record lags by a period', 'leader', /ran again/, () => withSet('/record', (data) => ({ data: earlier(data) }))],
 ]
 
 test.each(BUGS)('the trial finds a planted bug: %s', { timeout: 120_000 }, async (_, route, violation, plant) => {

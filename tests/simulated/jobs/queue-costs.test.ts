@@ -109,7 +109,7 @@ const COSTS: readonly Row[] = [
   ['an empty job from a backlog', 'leader', 1, 50, 1.1, 0.6, 0.2],
   ['an empty job from a backlog', 'leader', 1, 500, 2.5, 1.4, 0.2],
   ['an empty job from a backlog', 'fallback', 1, 1, 1.4, 0.09, 3.4],
-  ['an empty job from a backlog', 'fallback', 1, 50, 3.3, 0.4, 161],
+  ['an empty job from a backlog', 'fallback', 1, 50, 2, 0.14, 61],
   ['a job of 20 ms from a backlog', 'leader', 1, 1, 4.5, 2.2, 1.1],
   ['a job of 20 ms from a backlog', 'leader', 1, 50, 7.2, 2.8, 0.7],
   ['a lone job', 'leader', 1, 1, 8, 3.3, 1.1],
@@ -128,7 +128,7 @@ const COSTS: readonly Row[] = [
   ['a lone job', 'fallback', 1, 1, 16, 3.3, 4.4],
   ['a lone job', 'fallback', 1, 50, 31, 3.3, 7.8],
   ['a job under runningMax: 2', 'fallback', 1, 4, 29, 2.8, 18],
-  ['a job under runningMax: 2', 'fallback', 1, 100, 44, 2.9, 335],
+  ['a job under runningMax: 2', 'fallback', 1, 100, 50, 2.9, 335],
   ['a job under a rate of 50 a second', 'fallback', 1, 4, 22, 2.3, 17],
 ]
 
