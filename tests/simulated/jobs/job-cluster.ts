@@ -24,6 +24,8 @@ export interface ClusterOptions {
   readonly sessionMs?: number
   readonly route?: Route
   readonly serverCount?: number
+  /** More lines of zoo.cfg. */
+  readonly properties?: Readonly<Record<string, string>>
 }
 
 export class JobCluster {
@@ -34,12 +36,12 @@ export class JobCluster {
   readonly leaders: ServerNode[] = []
   /** The errors that the clients have logged. */
   readonly errors: string[] = []
+  readonly onFallback = new Set<Machine>()
   private machineCount = 0
-  private readonly onFallback = new Set<Machine>()
   private readonly sessionMs: number
   private readonly route: Route
 
-  constructor(seed: number, { sessionMs = SESSION_MS, route = 'leader', serverCount = 3 }: ClusterOptions = {}) {
+  constructor(seed: number, { sessionMs = SESSION_MS, route = 'leader', serverCount = 3, ...more }: ClusterOptions = {}) {
     this.route = route
     this.sessionMs = sessionMs
     this.world = new World(seed)
@@ -47,7 +49,7 @@ export class JobCluster {
       ...silentLogger,
       info: (message: string) => message.startsWith('LEADING in epoch') && this.leaders.push(this.nodes.at(id - 1) as ServerNode),
     })
-    const properties = { maxSessionTimeout: String(2 * sessionMs) }
+    const properties = { maxSessionTimeout: String(2 * sessionMs), ...more.properties }
     ;({ network: this.network, nodes: this.nodes } = createVirtualServers(this.world, serverCount, { loggerOf, properties }))
     for (const node of this.nodes) node.isAlone = serverCount === 1
     for (const node of this.nodes) this.world.after(0, () => node.start())
