@@ -89,11 +89,11 @@ function checkQueueRead(model: TreeModel, { server, sessionId, request, zxid, co
   if (read?.kind !== 'look') return
   const claimOf = (name: string): ModelNode | null => model.at(path.replace(/[^/]*$/, `taken/${name}`), zxid)
   const free = names.filter((name) => claimOf(name) === null).sort((left, right) => sequenceOf(left) - sequenceOf(right))
-  const { size, jobs } = result.answer as Outlook
+  const { size, jobs, held } = result.answer as Outlook
   const due = { size: names.length, jobs: free.slice(0, read.terms.count) }
   checkEqual('reads equal the model', what, { size, jobs: jobs.map(({ name }) => name) }, due)
-  for (let left = reply.readInt(); left > 0; left--) {
-    const [name, czxid] = [reply.readString() ?? '', reply.readLong()]
+  const czxid = held.length === 0 ? 0n : reply.readLong()
+  for (const name of held) {
     const [claim, entry] = [claimOf(name)?.stat, model.at(`${path}/${name}`, zxid)]
     const actual = [sessionId, Number(czxid), latin1Text(reply.readBuffer()), readStat(reply)]
     checkEqual('reads equal the model', what, actual, [claim?.ephemeralOwner, Number(claim?.czxid), entry?.data, entry?.stat])
