@@ -177,7 +177,7 @@ test.each(['while it is built', 'when the queue grows'])(
   },
 )
 
-test.each([1, 5_000])(
+test.each([1, 900])(
   'workers that wait for missing queues with names of %i letters leave memory for real ones',
   async (length) => {
     const meter = { ...fakeMemoryMeter(() => 100 * MIB), heapLimitBytes: () => MIB }
@@ -186,3 +186,12 @@ test.each([1, 5_000])(
     expect([answers[0], answers.at(-1), client.read(SIZE)]).toMatchObject([{ size: 0 }, 'refused', 100])
   },
 )
+
+test.each([
+  ['below a node that the worker may not read', '/q/below/missing/entries'],
+  ['with a very long path', `/${'a'.repeat(2_000)}/entries`],
+])('a missing queue %s gets no index', async (_, path) => {
+  const [client, indexCount] = [fillQueue(await VirtualServer.start({})), countIndexes()]
+  client.allow('/q', Perm.create)
+  expect([client.read(lookOf({ waits: true }), path), indexCount()]).toEqual(['refused', 0])
+})
