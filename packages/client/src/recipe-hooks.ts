@@ -1,6 +1,7 @@
 // Calls that only the recipes and our commands need. They are not methods of the client, where they could collide with those of a subclass.
 
 import type { Acl } from '@tskeeper/protocol'
+import type { ClaimRequest, JobQuery, Look, QueueReply } from '@tskeeper/protocol/queues'
 import type { DataInput } from './data-encoding.ts'
 import type { ZooKeeperError } from './errors.ts'
 import type { OperationOptions } from './options.ts'
@@ -65,11 +66,44 @@ interface LockRequests {
   deleteEphemeral(guard: WriteGuard): Promise<void>
 }
 
-export interface RecipeHooks extends LockRequests {
+/** The jobs that the leader has claimed for this session. */
+export interface Grant {
+  /** For each, whether the claim has counted the attempt in the entry's Stat. */
+  readonly areCounted: readonly boolean[]
+  /** Decoded on demand, because the look behind the claim usually brings them. */
+  names(): string[]
+}
+
+/** A claim of this session, with its entry. */
+export interface HeldJob {
+  readonly name: string
+  readonly czxid: bigint
+  readonly data: Uint8Array
+  readonly stat: Stat
+}
+
+/** Null if the server lacks the extension. */
+export type QueueReading<Answer> = { readonly reply: QueueReply<Answer>; readonly held: readonly HeldJob[] } | null
+
+/** The requests of the queue extension. `entries` is a queue's directory of entries, whose path is known to be valid. */
+interface QueueRequests {
+  readQueue<Answer>(entries: string, read: JobQuery | Look): Promise<QueueReading<Answer>>
+  claimJobs(entries: string, request: ClaimRequest, acl: readonly Acl[]): Promise<Grant>
+  /** Deletes jobs and their claims in one transaction. */
+  deleteAll(paths: readonly string[], guard: WriteGuard): Promise<void>
+  /**
+   * Calls `wake` once, when the member wakes this client's place in the line at `path`, or the connection ends. The returned function
+   * cancels that, and with `isLeaving` also tells the member.
+   */
+  listenInLine(path: string, wake: () => void): (isLeaving: boolean) => void
+}
+
+export interface RecipeHooks extends LockRequests, QueueRequests {
   /** `ClientOptions.name`, or an empty string. */
   readonly name: string
   /** `ClientOptions.recipeTimeoutMs`, or null. */
   readonly recipeTimeoutMs: number | null
+  readonly maxReplyBytes: number
   /** False with `WITHOUT_PINS_OPTION`. */
   readonly addsPins: boolean
   /** Runs `call` before the session's next request or `close`, or when it is no longer suspended. Returns a cancel function. */
@@ -102,6 +136,7 @@ export function hooksOf(client: object): RecipeHooks {
 const NEEDED: Readonly<Record<Exclude<keyof RecipeHooks, 'addsPins'>, true>> = {
   name: true,
   recipeTimeoutMs: true,
+  maxReplyBytes: true,
   defer: true,
   guard: true,
   onDeletion: true,
@@ -114,6 +149,10 @@ const NEEDED: Readonly<Record<Exclude<keyof RecipeHooks, 'addsPins'>, true>> = {
   justRead: true,
   forgetWatch: true,
   quotaRoom: true,
+  readQueue: true,
+  claimJobs: true,
+  deleteAll: true,
+  listenInLine: true,
 }
 
 /** The first hook that a client lacks, as one of another release or a hand-made copy may. Null if it has all. */

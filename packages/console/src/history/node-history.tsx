@@ -3,7 +3,7 @@ import { readTime, TimeError } from '@tskeeper/server/internal/offline/time-form
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { DialogButton } from '../layout/dialog-button.tsx'
-import { pluralize, timeText, durationText, exactTimeText } from '../text/quantities.ts'
+import { pluralize, timeText, exactDurationText, exactTimeText } from '../text/quantities.ts'
 import { ChangeItem } from './change-item.tsx'
 import { VersionDiff } from './version-diff.tsx'
 import { HistoryFooter } from './history-footer.tsx'
@@ -37,11 +37,11 @@ export function NodeHistory({ path, editing, onRestored }: NodeHistoryProps): JS
     try {
       setUntil(untilOf(typed))
       setProblem(null)
+      history.restart()
     } catch (error) {
       if (!(error instanceof TimeError)) throw error
       setProblem(`Invalid time “${typed}”: ${error.message}.`)
     }
-    history.refresh()
   }
   const showRestored = (): void => {
     setTyped('')
@@ -49,7 +49,7 @@ export function NodeHistory({ path, editing, onRestored }: NodeHistoryProps): JS
     setProblem(null)
     setPicked({})
     onRestored()
-    history.refresh()
+    history.restart()
   }
   const changes = history.reply?.changes ?? []
   const versions = changes.filter(isNodeDataVersion)
@@ -57,7 +57,7 @@ export function NodeHistory({ path, editing, onRestored }: NodeHistoryProps): JS
   const from = picked.from ?? versions[versions.findIndex((each) => to !== undefined && changeKeyOf(each) === changeKeyOf(to)) + 1] ?? to
   return (
     <>
-      {history.reply !== null && <Explanation key={changes[0]?.zxid} query={queryOf(path, until)} />}
+      {history.reply !== null && <Explanation query={queryOf(path, until)} />}
       <section class="panel versions">
         <header class="panel-head">
           <h2>{history.reply === null ? 'Changes' : `${pluralize(changes.length, 'change')}${history.reply.next === null ? '' : ', and older ones'}`}</h2>
@@ -160,5 +160,5 @@ function Explanation({ query }: { readonly query: Readonly<Record<string, string
 
 function pieceText(piece: StoryPiece): string {
   if (typeof piece === 'string') return piece
-  return 'timeMs' in piece ? exactTimeText(piece.timeMs) : durationText(piece.durationMs)
+  return 'timeMs' in piece ? exactTimeText(piece.timeMs) : exactDurationText(piece.durationMs)
 }

@@ -8,7 +8,7 @@ import { NodeActions } from '../edit/node-actions.tsx'
 import { ErrorMessage } from '../layout/error-message.tsx'
 import { type JobListChoice, routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
-import { bytesText, countText, durationText } from '../text/quantities.ts'
+import { countText, exactDurationText } from '../text/quantities.ts'
 import { AclPanel } from './acl-panel.tsx'
 import { ChangesPanel } from './changes-panel.tsx'
 import { DataView } from './data-view.tsx'
@@ -34,8 +34,10 @@ interface NodeViewProps {
 export function NodeView({ path, jobs, editing, onChildren }: NodeViewProps): JSX.Element {
   const [isWatched, setWatched] = useState(false)
   const [draft] = useDraft(path)
-  // The editor needs the whole data. A character has at most three bytes per UTF-16 unit.
-  const [dataBytes, setDataBytes] = useState(Math.max(DATA_BYTES, 3 * (draft?.base.text.length ?? 0)))
+  const [dataBytes, setDataBytes] = useState(DATA_BYTES)
+  // The editor needs the whole data, also after a save. A character has at most three bytes per UTF-16 unit.
+  const draftBytes = 3 * Math.max(draft?.base.text.length ?? 0, draft?.sent?.length ?? 0)
+  if (draftBytes > dataBytes) setDataBytes(draftBytes)
   const { reply, error, refresh } = useQuery<NodeReply>('node', { path, bytes: dataBytes }, REFRESH_MS)
   const cversion = reply?.stat.cversion ?? null
   useEffect(() => {
@@ -57,10 +59,10 @@ export function NodeView({ path, jobs, editing, onChildren }: NodeViewProps): JS
       {error !== null && <ErrorMessage error={error} hint="This is the node’s last known state." />}
       <p class="node-kind">
         <NodeIcon kind={kind} /> {kind}
-        {ttlMs !== null && `, ${durationText(ttlMs)}`}: {NODE_KIND_DESCRIPTIONS[kind]}
+        {ttlMs !== null && `, ${exactDurationText(ttlMs)}`}: {NODE_KIND_DESCRIPTIONS[kind]}
       </p>
       <RecipeView key={path} path={path} jobs={jobs} childCount={stat.childCount} />
-      <NodeActions path={path} stat={stat} isEphemeral={kind === 'ephemeral'} editing={editing} isWatched={isWatched} onWatch={() => setWatched(!isWatched)} />
+      <NodeActions path={path} stat={stat} isEphemeral={kind === 'ephemeral'} editing={editing} isWatched={isWatched} onWatch={() => setWatched(!isWatched)} onChanged={refresh} />
       {isWatched && <ChangesPanel path={path} />}
       <DataView
         path={path}
@@ -100,29 +102,23 @@ function QuotaPanel({ quota }: { readonly quota: QuotaView }): JSX.Element {
       <h2>
         Quota of <code><EscapedText text={quota.path} /></code>
       </h2>
-      <QuotaMeter limit={quota.count} format={countText} unit=" nodes" />
-      <QuotaMeter limit={quota.bytes} format={bytesText} unit="" />
+      <QuotaMeter limit={quota.count} unit="nodes" />
+      <QuotaMeter limit={quota.bytes} unit="bytes" />
     </section>
   )
 }
 
-interface QuotaMeterProps {
-  readonly limit: QuotaLimitView
-  readonly format: (value: number) => string
-  readonly unit: string
-}
-
-function QuotaMeter({ limit, format, unit }: QuotaMeterProps): JSX.Element {
+function QuotaMeter({ limit, unit }: { readonly limit: QuotaLimitView; readonly unit: string }): JSX.Element {
   const { used, soft, hard } = limit
   const highest = hard ?? soft
-  if (highest === null) return <p class="quota">{`${format(used)}${unit}, no limit`}</p>
+  if (highest === null) return <p class="quota">{`${countText(used)} ${unit}, no limit`}</p>
   return (
     <p class="quota">
       <span>
-        {`${format(used)} of ${format(highest)}${unit}`} {hard === null && <small>soft limit: only logs a warning</small>}
+        {`${countText(used)} of ${countText(highest)} ${unit}`} {hard === null && <small>soft limit: only logs a warning</small>}
       </span>
       <meter min={0} max={highest} high={highest * 0.8} optimum={0} value={used}>
-        {format(used)}
+        {countText(used)}
       </meter>
     </p>
   )

@@ -1,4 +1,4 @@
-// Gives a client the entries of a queue, at a cost that does not grow with their number.
+// Gives a client the entries of a queue whose servers keep no index, at a cost that does not grow with their number.
 //
 // A short queue is listed each time. A long one is listed once, and then followed with a persistent watch. Its events are only
 // collected. `read` asks for the Stat of the directory, and applies the events that arrived before the reply. A server sends events
@@ -9,18 +9,17 @@
 // children that were created or deleted. If the events do not add up to the Stat, the view lists the directory again.
 
 import { isZooKeeperError, retries, type Stat, type WatchEvent, type WatchHandle, type ZooKeeper } from '@tskeeper/client'
-import { checks, expectingErrors } from '../client-internals.ts'
+import { checks, expectingErrors, layouts, queues } from '../client-internals.ts'
 import { listDirectory, nodeNameOf, parentPathOf, rootClientOf } from '../nodes/directory.ts'
 import { sleepWhileOpen } from '../session/background-loop.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { isSessionExpiredError, isTransientError, retryAcrossSessions } from '../session/retry.ts'
 import { watchChildren } from '../session/shared-watch.ts'
-import { QueueBacklog } from './backlog.ts'
 
 /** From this size on, a queue is cached in a `QueueView`. Listing a shorter queue is cheaper than watching other consumers' claims. */
 const WATCHED_QUEUE_SIZE_MIN = 100
 /** The largest backlog that has been measured. */
-const BACKLOG_TESTED_MAX = 200_000
+export const BACKLOG_TESTED_MAX = 200_000
 /** Warn when all entry names together exceed this: half of a client's default reply limit. Queues with long keys reach it first. */
 const NAME_LENGTH_MAX = 32 * 1024 * 1024
 /** An unused `QueueView` is discarded after one to two times this period. */
@@ -28,9 +27,14 @@ const UNUSED_MS = 120_000
 /** A `QueueView` removes its watch once its buffered events outnumber its entries by this much, because listing again is then cheaper. */
 const EVENTS_SPARE = 1_000
 
-interface Listing {
-  readonly result: Promise<QueueBacklog>
-  next?: Promise<QueueBacklog>
+type JobIndex = checks.queues.JobIndex
+
+/** A queue's entries, and the names of its claims, which the index gets only when it is used. `claims` is null if their directory is missing. */
+export type QueueListing = readonly [index: JobIndex, claims: readonly string[] | null]
+
+interface Listing<Result = unknown> {
+  readonly result: Promise<Result>
+  next?: Promise<Result>
 }
 
 /** The cached listings of long queues, by client and by path on the server. */
@@ -50,23 +54,43 @@ const clientsWithoutWatches = new WeakSet<ZooKeeper>()
 const WITHOUT_RETRY = { retry: retries.none }
 
 /** The entries of a queue, at least as new as the call. They change with later calls, so use them before the next `await`. */
-export async function readBacklog(zk: ZooKeeper, directory: string, signal: AbortSignal | null): Promise<QueueBacklog> {
+export async function readBacklog(zk: ZooKeeper, directory: string, signal: AbortSignal | null): Promise<JobIndex> {
   const view = viewOf(zk, directory)
   if (view !== undefined) return await unlessAborted(signal, view.read())
-  const lists = listsOfClient.get(rootClientOf(zk)) ?? new Map<string, Listing>()
-  listsOfClient.set(rootClientOf(zk), lists)
-  const key = zk.chroot + directory
-  const running = lists.get(key)
-  if (running !== undefined) {
-    // Wait for a new listing, because the one in progress may be older than this call.
-    running.next ??= Promise.allSettled([running.result]).then(() => readBacklog(zk, directory, null))
-    return await unlessAborted(signal, running.next)
+  const list = async () => backlogOf(zk, directory, await listDirectory(zk, directory, signal))
+  return await shareListing(zk, directory, signal, list, () => readBacklog(zk, directory, null))
+}
+
+/** At least as new as the call. Concurrent callers may get the same object. */
+export function readListing(zk: ZooKeeper, queue: string, signal: AbortSignal | null): Promise<QueueListing> {
+  const directory = `${queue}/${layouts.CLAIMS_DIRECTORY}`
+  const list = async (): Promise<QueueListing> => {
+    // Await both together. If both failed and were awaited in sequence, the second would be an unhandled rejection.
+    const [claims, index] = await Promise.all([
+      retryAcrossSessions(zk, signal, () => zk.children(directory)).catch((error: unknown) =>
+        isZooKeeperError(error, 'NO_NODE') ? null : Promise.reject(error),
+      ),
+      readBacklog(zk, `${queue}/${layouts.ENTRIES_DIRECTORY}`, signal),
+    ])
+    return [index, claims]
   }
-  const result = listDirectory(zk, directory, signal)
-    .then((names) => backlogOf(zk, directory, names))
-    .finally(() => lists.delete(key))
+  return shareListing(zk, directory, signal, list, () => readListing(zk, queue, null))
+}
+
+/** Runs `list`, unless the directory is being listed. That listing may be older than the call, so then it waits for `listAgain`. */
+function shareListing<Result>(
+  zk: ZooKeeper,
+  directory: string,
+  signal: AbortSignal | null,
+  list: () => Promise<Result>,
+  listAgain: () => Promise<Result>,
+): Promise<Result> {
+  const [lists, key] = [listsOfClient.getOrInsertComputed(rootClientOf(zk), () => new Map()), zk.chroot + directory]
+  const running = lists.get(key) as Listing<Result> | undefined
+  if (running !== undefined) return unlessAborted(signal, (running.next ??= running.result.then(listAgain, listAgain)))
+  const result = list().finally(() => lists.delete(key))
   lists.set(key, { result })
-  return await result
+  return result
 }
 
 /** Like `readBacklog`, with a promise that settles when the entries may have changed. Null if the directory is missing. */
@@ -74,7 +98,7 @@ export async function watchBacklog(
   zk: ZooKeeper,
   directory: string,
   signal: AbortSignal,
-): Promise<{ readonly value: QueueBacklog; readonly changed: Promise<void>; readonly mayMissChanges: boolean } | null> {
+): Promise<{ readonly value: JobIndex; readonly changed: Promise<void>; readonly mayMissChanges: boolean } | null> {
   const view = viewOf(zk, directory)
   if (view !== undefined) {
     const { changed } = view
@@ -98,7 +122,9 @@ export function retainQueueView(zk: ZooKeeper, directory: string): void {
 export function warnIfQueueTooLong(zk: ZooKeeper, directory: string, size: number, nameLength = 0): void {
   if (size <= BACKLOG_TESTED_MAX && nameLength <= NAME_LENGTH_MAX) return
   const excess =
-    size > BACKLOG_TESTED_MAX ? `${BACKLOG_TESTED_MAX} entries, the largest tested backlog` : '32 MiB of names and keys'
+    size > BACKLOG_TESTED_MAX
+      ? `${BACKLOG_TESTED_MAX} entries, the most that is tested on servers that do not hand out jobs`
+      : '32 MiB of names and keys'
   const advice = 'add consumers, or slow the producers down: a client cannot list a queue that exceeds its maxReplyBytes'
   checks.warn(`${parentPathOf(directory)} has more than ${excess}; ${advice}`, zk)
 }
@@ -108,9 +134,9 @@ function viewOf(zk: ZooKeeper, directory: string): QueueView | undefined {
 }
 
 /** Builds a backlog from entry names. For a long queue, also creates a `QueueView` that later calls reuse. */
-function backlogOf(zk: ZooKeeper, directory: string, names: readonly string[]): QueueBacklog {
-  const backlog = new QueueBacklog()
-  backlog.replace(names)
+function backlogOf(zk: ZooKeeper, directory: string, names: readonly string[]): JobIndex {
+  const backlog = new queues.JobIndex()
+  backlog.setEntries(names)
   warnIfQueueTooLong(zk, directory, backlog.size, backlog.nameLength)
   const root = rootClientOf(zk)
   if (backlog.size < WATCHED_QUEUE_SIZE_MIN || clientsWithoutWatches.has(root) || viewOf(zk, directory) !== undefined)
@@ -125,7 +151,7 @@ function backlogOf(zk: ZooKeeper, directory: string, names: readonly string[]): 
 class QueueView {
   readonly #zk: ZooKeeper
   readonly #directory: string
-  readonly #backlog: QueueBacklog
+  readonly #backlog: JobIndex
   readonly #end = new AbortController()
   #watch: WatchHandle | null = null
   /** The directory's Stat when `#backlog` was last updated. Null if the directory is missing; undefined if later events may be lost. */
@@ -134,11 +160,11 @@ class QueueView {
   isUsed = true
   /** The update that is under way, and the one that later callers share. */
   #updating: Promise<unknown> | null = null
-  #next: Promise<QueueBacklog> | null = null
+  #next: Promise<JobIndex> | null = null
   #changed: Promise<void> | null = null
   #wake: () => void = () => {}
 
-  constructor(zk: ZooKeeper, directory: string, backlog: QueueBacklog, onEnd: () => void) {
+  constructor(zk: ZooKeeper, directory: string, backlog: JobIndex, onEnd: () => void) {
     this.#zk = zk
     this.#directory = directory
     this.#backlog = backlog
@@ -155,7 +181,7 @@ class QueueView {
   }
 
   /** Sends its request before it returns, unless an update is under way. */
-  read(): Promise<QueueBacklog> {
+  read(): Promise<JobIndex> {
     this.isUsed = true
     if (this.#next !== null) return this.#next
     if (this.#updating !== null) {
@@ -206,7 +232,7 @@ class QueueView {
   }
 
   #load(names: readonly string[], stat: Stat | null): void {
-    this.#backlog.replace(names)
+    this.#backlog.setEntries(names)
     this.#takeEventsUntil(stat)
     if (this.#watch !== null) this.#stat = stat
   }

@@ -10,8 +10,13 @@ export const isDelayed: typeof layouts.isDelayed = layouts.isDelayed
 export const isRepeatedRetry: typeof layouts.isRepeatedRetry = layouts.isRepeatedRetry
 export const jobIdOf: typeof layouts.jobIdOf = layouts.jobIdOf
 export const deduplicationKeyPrefix: typeof layouts.keyPrefix = layouts.keyPrefix
-export const deduplicationKeyPrefixOf: typeof layouts.keyPrefixOf = layouts.keyPrefixOf
 export const entryNameBeforeFailure: typeof layouts.nameBeforeFailure = layouts.nameBeforeFailure
 export const parseEntryName: typeof layouts.parseEntryName = layouts.parseEntryName
 export const postponedEntryName: typeof layouts.postponedName = layouts.postponedName
 export const retryEntryName: typeof layouts.retryName = layouts.retryName
+
+/** The name that a failed job gets back in its own queue. Null if it has not failed. */
+export function requeuedEntryName(failed: EntryName): string | null {
+  const firstName = entryNameBeforeFailure(failed)
+  return firstName === null ? null : retryEntryName({ firstName, attempts: 0, retryAtMs: 0 }, 0, 0)
+}

@@ -1,25 +1,26 @@
 // The common part of the three queues. They differ in the rank of an entry, and in the time from which clients may take it.
 
-import { type Acl, type DataInput, isZooKeeperError, OPEN_ACL, type ZooKeeper } from '@tskeeper/client'
+import { type Acl, type DataInput, OPEN_ACL, type ZooKeeper } from '@tskeeper/client'
 import { copiedDataRule } from '../argument-rules.ts'
 import { checks, layouts } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { validateRecipePath } from '../nodes/directory.ts'
 import { type WaitOptions, withCancellation, withRecipeTimeout } from '../session/cancellation.ts'
-import { retryAcrossSessions } from '../session/retry.ts'
 import { type Codec, encodeForWrite } from '../value/codec.ts'
-import { Acknowledgements } from './acknowledgements.ts'
-import { readBacklog } from './backlog-cache.ts'
-import { cancelJobs, endDelay, type JobQueue, type JobSelector } from './cancel-jobs.ts'
-import { Consumer, type JobHandler, type ProcessOptions } from './consumer.ts'
-import { EntryClaimer } from './entry-claimer.ts'
+import type { QueueListing } from './backlog-cache.ts'
 import { deduplicationKeyPrefix, type EntryName, entryNamePrefix } from './entry-name.ts'
-import { EntryPicker, type QueueListing } from './entry-picker.ts'
-import { EntryTaker, ONE_SLOT } from './entry-taker.ts'
-import { EntryWriter } from './entry-writer.ts'
+import { type CancelOptions, cancelJobs, endDelay, type JobQueue, type JobSelector } from './inspect/cancel-jobs.ts'
+import { EntryWriter, type NewQueueEntry } from './put/entry-writer.ts'
+import { QueueExtension } from './queue-extension.ts'
 import { QueueLimiter } from './queue-limits.ts'
 import { QueuePause } from './queue-pause.ts'
-import type { TakenEntry } from './taken-entry.ts'
+import { Acknowledgements } from './take/acknowledgements.ts'
+import { Consumer, type JobHandler, type ProcessOptions } from './take/consumer.ts'
+import { EntryClaimer } from './take/entry-claimer.ts'
+import { EntryTaker, ONE_SLOT } from './take/entry-taker.ts'
+import type { TakenEntry } from './take/taken-entry.ts'
+import type { ConsumerSlots } from './take/taker-states.ts'
+import { WorkerTerms } from './take/worker-terms.ts'
 
 /** Options of a queue. */
 export interface QueueOptions<T = NoCodec> extends AccessOptions {
@@ -50,7 +51,7 @@ export type IfBytes<T, Yes, No> = [T] extends [NoCodec]
 export interface PutOptions extends WaitOptions {
   /**
    * While an entry with this key waits or runs, `put` adds none and returns that entry's path. The key is any string of 1 to 200
-   * characters, and is visible in the entry's name. Such a `put` reads the queue, as `take` does.
+   * characters, and is visible in the entry's name. Such a `put` needs the permission `read` on `<path>/entries`.
    */
   readonly deduplicationKey?: string
   /**
@@ -67,6 +68,12 @@ export interface NoCodec extends Uint8Array {
   readonly hasCodec: false
 }
 
+/** Where a new job goes in its queue. `dueMs` is 0 without a delay. */
+export interface Placement {
+  readonly rank: number
+  readonly dueMs: number
+}
+
 /** A directory of entries, the claims on them, and a wait queue. */
 export class EntryQueue<T = NoCodec> {
   readonly path: string
@@ -75,27 +82,25 @@ export class EntryQueue<T = NoCodec> {
   readonly key: string
   readonly pause: QueuePause
   readonly limits: QueueLimiter
-  readonly #picker: EntryPicker
+  readonly extension: QueueExtension
+  readonly jobs: JobQueue
+  /** Whether the rank of an entry is the time from which it may be taken. */
+  readonly isRankTime: boolean
   readonly #attemptsMax: number
-  readonly #entries: string
-  readonly #claims: string
   readonly #acl: readonly Acl[]
   readonly #codec: Codec<T> | undefined
   readonly #claimer: EntryClaimer
   readonly #taker: EntryTaker
-  readonly #jobs: JobQueue
 
-  /** With `isRankTime`, the rank of an entry is the time from which it may be taken. */
   constructor(zk: ZooKeeper, path: string, options: QueueOptions<T>, isRankTime = false) {
     this.path = validateRecipePath(path)
     this.zk = zk
     this.key = `${isRankTime} ${path}`
-    this.#picker = new EntryPicker(zk, isRankTime)
+    this.isRankTime = isRankTime
+    this.extension = new QueueExtension(zk, path)
     this.#attemptsMax = options.attemptsMax ?? Number.POSITIVE_INFINITY
-    this.#entries = `${path}/${layouts.ENTRIES_DIRECTORY}`
-    this.#claims = `${path}/${layouts.CLAIMS_DIRECTORY}`
     this.#acl = aclFromOptions(options)
-    this.#jobs = { zk, path: this.path, acl: this.#acl, hasClaimsDirectory: true }
+    this.jobs = { zk, path: this.path, acl: this.#acl, extension: this.extension, hasClaimsDirectory: true }
     this.#codec = options.codec
     this.pause = new QueuePause(zk, path, this.#acl)
     this.limits = new QueueLimiter(zk, path, this.#acl)
@@ -103,11 +108,14 @@ export class EntryQueue<T = NoCodec> {
       path,
       acl: this.#acl,
       attemptsMax: this.#attemptsMax,
-      picker: this.#picker,
+      terms: new WorkerTerms(zk, isRankTime),
       acknowledgements: new Acknowledgements(zk),
     }
     this.#claimer = new EntryClaimer(zk, source)
-    this.#taker = new EntryTaker(this, source, this.#claimer)
+    this.#taker = new EntryTaker(
+      { ...source, zk, extension: this.extension, pause: this.pause, limits: this.limits },
+      this.#claimer,
+    )
   }
 
   /** The constructor arguments for the dead-letter queue `<path>/failed`. */
@@ -115,32 +123,32 @@ export class EntryQueue<T = NoCodec> {
     return [this.zk, `${this.path}/${layouts.DEAD_LETTER_DIRECTORY}`, this.#acl === OPEN_ACL ? {} : { acl: this.#acl }]
   }
 
-  /** Adds an entry via `EntryWriter`. Validates `job` here, because its type depends on the codec. `call` names the method in errors. */
-  async put(call: string, job: unknown, rank: number, dueMs: number, options: PutOptions | undefined): Promise<string | null> {
-    const key = options?.deduplicationKey
+  /** Checks and encodes a job, whose type depends on the codec. `call` names the method in errors. */
+  entryOf(call: string, job: unknown, { rank, dueMs }: Placement, key: string | undefined): NewQueueEntry {
+    const { clock, random } = this.zk.runtime
     const encoded = this.#codec === undefined ? job : encodeForWrite(this.#codec, job as T)
     const [data] = checks.checkArguments(call, { data: copiedDataRule }, [encoded as DataInput])
-    const entry = {
-      dueMs,
-      kind: entryNamePrefix(rank),
-      key: key === undefined ? null : deduplicationKeyPrefix(key),
-      data,
-      acl: this.#acl,
-    }
+    const keyPrefix = key === undefined ? null : deduplicationKeyPrefix(key)
+    const prefix = `_c_${checks.makeTimeUuid(random, dueMs || clock.nowMs())}-${keyPrefix ?? ''}${entryNamePrefix(rank)}`
+    return { prefix, dueMs, key: keyPrefix, data, acl: this.#acl }
+  }
+
+  async put(call: string, job: unknown, placement: Placement, options: PutOptions | undefined): Promise<string | null> {
+    const entry = this.entryOf(call, job, placement, options?.deduplicationKey)
     return await withRecipeTimeout(this.zk, `putting into ${this.path}`, options, (signal) =>
       EntryWriter.of(this.zk, this.path).add(entry, signal),
     )
   }
 
-  cancel(jobs: JobSelector, options: WaitOptions | undefined): Promise<boolean> {
+  cancel(jobs: JobSelector, options: CancelOptions | undefined): Promise<boolean> {
     return withRecipeTimeout(this.zk, `cancelling a job of ${this.path}`, options, (signal) =>
-      cancelJobs(this.#jobs, jobs, signal),
+      cancelJobs(this.jobs, jobs, options?.running === true, signal),
     )
   }
 
   runNow(job: string | null, options: WaitOptions | undefined): Promise<boolean> {
     return withRecipeTimeout(this.zk, `ending the delay of a job of ${this.path}`, options, (signal) =>
-      endDelay(this.#jobs, job, (entry) => this.dueMs(entry), signal),
+      endDelay(this.jobs, job, (entry) => this.dueMs(entry), signal),
     )
   }
 
@@ -155,7 +163,8 @@ export class EntryQueue<T = NoCodec> {
       acl: this.#acl,
       attemptsMax: this.#attemptsMax,
       list: (signal: AbortSignal) => this.#taker.listAhead(signal),
-      take: this.#taker.take.bind(this.#taker),
+      take: (slots: ConsumerSlots, signal: AbortSignal, ahead: Promise<QueueListing> | null) =>
+        this.#taker.take(slots, signal, { ahead }),
       giveBack: (entry: TakenEntry) => this.#claimer.giveBack(entry),
       passOver: this.#claimer.skip.bind(this.#claimer),
       untilMaximumIsSet: (signal: AbortSignal) => this.limits.untilMaximumIsSet(signal),
@@ -167,7 +176,10 @@ export class EntryQueue<T = NoCodec> {
   /** The first entry that may be taken; null if there is none. */
   async poll(options: WaitOptions | undefined): Promise<TakenEntry | null> {
     const what = `asking ${this.path} for an entry`
-    return await withRecipeTimeout(this.zk, what, options, (signal) => this.#taker.poll(signal))
+    const [entry] = await withRecipeTimeout(this.zk, what, options, (signal) =>
+      this.#taker.take(ONE_SLOT, signal, { waits: false }),
+    )
+    return entry ?? null
   }
 
   async take(options: WaitOptions | undefined): Promise<TakenEntry> {
@@ -184,22 +196,11 @@ export class EntryQueue<T = NoCodec> {
   /** How many entries there are, including those that a client works on. */
   size(options: WaitOptions | undefined): Promise<number> {
     const what = `counting the entries of ${this.path}`
-    return withRecipeTimeout(this.zk, what, options, async (signal) => (await readBacklog(this.zk, this.#entries, signal)).size)
-  }
-
-  async readListing(signal: AbortSignal): Promise<QueueListing> {
-    // Await both together. If both failed and were awaited in sequence, the second would be an unhandled rejection.
-    const [claims, backlog] = await Promise.all([
-      retryAcrossSessions(this.zk, signal, () => this.zk.children(this.#claims)).catch((error: unknown) =>
-        isZooKeeperError(error, 'NO_NODE') ? null : Promise.reject(error),
-      ),
-      readBacklog(this.zk, this.#entries, signal),
-    ])
-    return [backlog, claims]
+    return withRecipeTimeout(this.zk, what, options, (signal) => this.extension.ask({ kind: 'size' }, signal))
   }
 
   /** The time from which consumers may take an entry. */
   dueMs(entry: EntryName): number {
-    return this.#picker.dueMs(entry)
+    return layouts.dueMs(entry, this.isRankTime)
   }
 }

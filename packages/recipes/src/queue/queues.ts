@@ -13,11 +13,17 @@ import {
 import { checks, layouts } from '../client-internals.ts'
 import { type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 import { coalesceReads } from '../session/coalesce-reads.ts'
-import { QUEUE_OPTION_HINTS } from './attempts.ts'
-import { type JobSelector } from './cancel-jobs.ts'
-import { CONSUMER_OPTIONS_RULE, type JobHandler, type ProcessOptions } from './consumer.ts'
 import { RANK_MAX } from './entry-name.ts'
-import { EntryQueue, type Job, type NoCodec, type PutOptions, type QueueArguments, type QueueOptions } from './entry-queue.ts'
+import {
+  EntryQueue,
+  type Job,
+  type NoCodec,
+  type Placement,
+  type PutOptions,
+  type QueueArguments,
+  type QueueOptions,
+} from './entry-queue.ts'
+import type { CancelOptions, JobSelector } from './inspect/cancel-jobs.ts'
 import {
   allFailures,
   countJobs,
@@ -26,13 +32,24 @@ import {
   type JobCounts,
   readOldestFailedJobs,
   type TypedFailedJob,
-} from './job-inspection.ts'
-import { type JobListOptions, type JobState, type ListedJob, listJobs } from './job-listing.ts'
+} from './inspect/job-inspection.ts'
+import { type JobListOptions, type JobState, type ListedJob, listJobs } from './inspect/job-listing.ts'
+import { maintenanceOf } from './inspect/maintenance.ts'
+import { PREPARE_PUT } from './put/attached-writes.ts'
+import type { NewQueueEntry } from './put/entry-writer.ts'
 import type { QueueLimits } from './queue-limits.ts'
-import type { TakenEntry } from './taken-entry.ts'
+import { QUEUE_OPTION_HINTS } from './take/attempts.ts'
+import { CONSUMER_OPTIONS_RULE, type JobHandler, type ProcessOptions } from './take/consumer.ts'
+import type { TakenEntry } from './take/taken-entry.ts'
 
 /** Options of `poll` and `size`, which wait for the servers but not for entries. */
 export type PollOptions = WaitOptions
+
+/** Options of `pause`. */
+export interface PauseOptions extends WaitOptions {
+  /** Ends the pause after this many milliseconds. By default it lasts until `resume`. */
+  readonly durationMs?: number
+}
 
 /** The consumer methods that the three queues share. */
 export interface TakeSide {
@@ -112,11 +129,15 @@ const LIMITS: Rule = {
     return LIMIT_FIELDS.check(value, warn)
   },
 }
+/** A duration may be negative, as `time - Date.now()` is for a time that has passed. */
+const DURATION_MS = rules.numeric(
+  rules.duration(rules.number('a number of milliseconds up to a year, such as 10_000', -RANK_MAX, layouts.WINDOW_MS_MAX)),
+)
 const TAKE = waitOptionsRule({}, QUEUE_OPTION_HINTS)
 const TAKE_METHODS = {
-  cancel: { rejects: { jobs: JOBS, ...WAIT_METHOD_SIGNATURE.rejects } },
+  cancel: { rejects: { jobs: JOBS, options: waitOptionsRule({ running: rules.flag }) } },
   runNow: { rejects: { job: JOB, ...WAIT_METHOD_SIGNATURE.rejects } },
-  job: { rejects: { job: JOB, ...WAIT_METHOD_SIGNATURE.rejects } },
+  job: { rejects: { job: JOBS, ...WAIT_METHOD_SIGNATURE.rejects } },
   take: { rejects: { options: TAKE } },
   poll: { rejects: { options: TAKE } },
   size: WAIT_METHOD_SIGNATURE,
@@ -125,7 +146,7 @@ const TAKE_METHODS = {
   allFailures: OPTIONS_ITERATOR_SIGNATURE,
   jobCounts: WAIT_METHOD_SIGNATURE,
   jobs: { throws: { state: STATE, options: LIST_OPTIONS } },
-  pause: WAIT_METHOD_SIGNATURE,
+  pause: { rejects: { options: waitOptionsRule({ durationMs: DURATION_MS }) } },
   resume: WAIT_METHOD_SIGNATURE,
   isPaused: WAIT_METHOD_SIGNATURE,
   setLimits: { rejects: { limits: LIMITS, ...WAIT_METHOD_SIGNATURE.rejects } },
@@ -147,9 +168,14 @@ function putOptionsRule<T>(table: OptionRuleTable<T>): Rule {
   return waitOptionsRule<object>({ ...table, ...KEY }, PUT_HINTS)
 }
 
-const PUT = putOptionsRule({ delayMs: DELAY_MS })
-const PUT_WITH_PRIORITY = putOptionsRule({ priority: rules.required(countRule), delayMs: DELAY_MS })
-const PUT_WITH_DELAY = putOptionsRule({ delayMs: rules.required(DELAY_MS) })
+/** The rules for the options of `put`, and for those of an attached put, which does not wait. */
+function putRules<T>(table: OptionRuleTable<T>): Record<'put' | 'attached', Rule> {
+  return { put: putOptionsRule(table), attached: rules.options<object>({ ...table, ...KEY }, { hints: PUT_HINTS }) }
+}
+
+const PUT = putRules({ delayMs: DELAY_MS })
+const PUT_WITH_PRIORITY = putRules({ priority: rules.required(countRule), delayMs: DELAY_MS })
+const PUT_WITH_DELAY = putRules({ delayMs: rules.required(DELAY_MS) })
 const PUT_AT = putOptionsRule({ dueMs: rules.required(DUE) })
 
 /** A due time below this share of the current time is in the early 1970s, so it is a duration or a time in seconds. */
@@ -179,6 +205,11 @@ abstract class Queue<T> implements TakeSide {
     this.path = path
   }
 
+  /** @internal For `tskeeper queue`. */
+  get maintenance(): checks.queues.QueueMaintenance {
+    return maintenanceOf(this.#entries)
+  }
+
   /** The dead-letter queue at `<path>/failed`. It holds the entries that exceeded `attemptsMax` or on which `fail` was called. */
   get failed(): FifoQueue {
     return new FifoQueue(...this.#entries.failed)
@@ -200,14 +231,14 @@ abstract class Queue<T> implements TakeSide {
   }
 
   /**
-   * Deletes a job by its id or by the path that `put` returned, also after retries, or all jobs with a key. A job that a consumer has claimed stays.
+   * Deletes a job by its id or by the path that `put` returned, also after retries, or all jobs with a key. A job that a consumer has
+   * claimed stays, unless `running` is true.
    *
    * True means that the jobs will not start again. False means that one is running, or that none was in the queue: finished and
    * failed jobs are not. After a lost reply, any job that is not in the queue counts as cancelled. The call needs a
-   * consumer's permissions and option `acl`, and free quota for a claim. With an id, a key or an outdated path, it reads the queue as
-   * `take` does.
+   * consumer's permissions and option `acl`, and free quota for a claim.
    */
-  cancel(jobs: JobSelector, options?: PollOptions): Promise<boolean> {
+  cancel(jobs: JobSelector, options?: CancelOptions): Promise<boolean> {
     return this.#entries.cancel(jobs, options)
   }
 
@@ -221,8 +252,11 @@ abstract class Queue<T> implements TakeSide {
     return this.#entries.runNow(job, options)
   }
 
-  /** Finds a waiting, delayed, running or failed job by its id or path. Gives null for a job that is finished or cancelled. */
-  job(job: string | null, options?: PollOptions): Promise<FoundJob<Job<T, Uint8Array>> | null> {
+  /**
+   * Finds a waiting, delayed, running or failed job by its id, its path or its key. Gives null for a job that is finished or cancelled.
+   * With a key, a job in the queue comes first, and then the one that failed last.
+   */
+  job(job: JobSelector, options?: PollOptions): Promise<FoundJob<Job<T, Uint8Array>> | null> {
     return withRecipeTimeout(clientOf(this), `reading a job of ${this.path}`, options, async (signal) =>
       job === null ? null : await findJob(this.#entries, job, signal),
     )
@@ -241,10 +275,10 @@ abstract class Queue<T> implements TakeSide {
     return allFailures(this.#entries, options.signal)
   }
 
-  /** Counts the waiting, running, delayed and failed jobs. This client's clock decides which are due. */
+  /** Counts the waiting, running, delayed and failed jobs, and tells the age of the oldest. This client's clock decides which are due. */
   jobCounts(options?: PollOptions): Promise<JobCounts> {
     return withRecipeTimeout(clientOf(this), `counting the jobs of ${this.path}`, options, (signal) =>
-      // Concurrent calls share one count, because counting visits every job.
+      // Concurrent calls share one count, because in the fallback it needs the whole backlog.
       coalesceReads(this.#entries.zk, `count ${this.#entries.key}`, signal, (shared) => countJobs(this.#entries, shared)).then(
         ([counts]) => ({ ...counts }),
       ),
@@ -255,7 +289,7 @@ abstract class Queue<T> implements TakeSide {
    * Iterates over the jobs that are in a state when the iteration begins, without taking them. Delayed jobs come in the order of their due
    * times, and others in the queue's order. Jobs that end meanwhile are left out.
    *
-   * It reads all names, as `jobCounts` does, and then 32 payloads at a time. For pages, pass `limit` and `after`.
+   * It reads the names in pages, and 32 payloads at a time. For pages of your own, pass `limit` and `after`.
    */
   jobs(state: JobState, options: JobListOptions = {}): AsyncIterable<ListedJob<Job<T, Uint8Array>>> {
     return listJobs(this.#entries, state, options)
@@ -265,19 +299,25 @@ abstract class Queue<T> implements TakeSide {
    * Pauses the queue for all consumers until `resume`, also across restarts: `take` and `process` wait, and `poll` gives null. Jobs that run
    * or are being claimed finish. `put`, `cancel` and the queue `failed` go on. Does nothing if the queue is paused.
    *
-   * The pause is the node `<path>/_tskeeper_paused`, so the call needs the permission `create` on `<path>`. The node gets the option `acl`, or else
-   * the ACL of `<path>` or its nearest ancestor. If this client cannot copy that ACL, the node is read-only for everyone. A consumer that may
-   * not read the node waits too, and notices its deletion within a third of the session timeout. kazoo ignores it.
+   * With `durationMs`, the pause ends by itself, by the servers' clock. It never shortens a longer one, or ends one without a duration.
+   * kazoo ignores both kinds, and workers of release 0.10.0 a timed one. The call refuses a path that is no queue, but a parent of queues.
+   *
+   * A pause is a node, so it needs the permission `create` on `<path>`, and extending a timed one also `delete` and `read`. The node gets
+   * the option `acl`, or else the ACL of `<path>` or its nearest ancestor. If this client cannot copy that ACL, the node is read-only for
+   * everyone. Our leader pauses consumers that may not read it, too. In the fallback, they notice `resume` within a third of the session
+   * timeout, and reject with `NO_AUTH` during a timed pause.
    *
    * After a lost reply, it rejects with `mayHaveBeenApplied` if another client may have resumed the queue since.
    *
    * At a hard count quota, it uses a node that producers leave free. If there is none for about a second, it rejects with `QUOTA_EXCEEDED`.
    */
-  pause(options?: PollOptions): Promise<void> {
-    return withRecipeTimeout(clientOf(this), `pausing ${this.path}`, options, (signal) => this.#entries.pause.begin(signal))
+  pause(options?: PauseOptions): Promise<void> {
+    return withRecipeTimeout(clientOf(this), `pausing ${this.path}`, options, (signal) =>
+      this.#entries.pause.begin(options?.durationMs ?? null, signal),
+    )
   }
 
-  /** Ends the pause, if there is one. Needs the permission `delete` on `<path>`. */
+  /** Ends the pause, also a timed one. Needs the permission `delete` on `<path>`. */
   resume(options?: PollOptions): Promise<void> {
     return withRecipeTimeout(clientOf(this), `resuming ${this.path}`, options, (signal) => this.#entries.pause.end(signal))
   }
@@ -292,10 +332,10 @@ abstract class Queue<T> implements TakeSide {
   /**
    * Limits the running jobs or the rate of the queue, for all consumers together and across restarts. A limit that is left out stays as it
    * is, and null removes it. Consumers wait before they claim a job, so a waiting job uses no slot, time limit or attempt. `poll` gives null
-   * at a limit. Jobs that run or are being claimed finish.
+   * at a limit. Jobs that run or are being claimed finish. Like `pause`, the call refuses to limit a parent of queues.
    *
    * `runningMax` counts claims, so a dead worker's jobs count until its session expires. `rate` counts claims in any window by the servers'
-   * clock, from the moment it is set. A step of that clock may add or cost one window. kazoo's workers ignore both limits; their
+   * clock, from the moment it is set, so leave headroom below a provider's limit. A step of that clock may add or cost one window. kazoo's workers ignore both limits; their
    * claims count toward `runningMax` only.
    *
    * The limits are the node `<path>/_tskeeper_limits`. Its ACL, quota and lost replies are those of `pause`. Setting a limit needs
@@ -305,7 +345,7 @@ abstract class Queue<T> implements TakeSide {
    *
    * Consumers count their claims in `<path>/_tskeeper_admissions`, which gets the queue's ACL. Without `acl.inherit`, the option
    * `acl` or the permission `admin`, it is as open as the claims, and any client can reset the rate or stall the queue. Consumers reject with
-   * `NO_AUTH` if they may not write it, or not read the limits. So the call refuses a limit with `NO_AUTH` if an entry of that ACL has `create` and `delete`, but
+   * `NO_AUTH` if they may not write it, and in the fallback if they may not read the limits. So the call refuses a limit with `NO_AUTH` if an entry of that ACL has `create` and `delete`, but
    * not `write`.
    *
    * ```ts
@@ -349,59 +389,42 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * entry since. Clients take each entry at least once: it disappears only when its consumer acknowledges it, and returns to its
  * old position if the consumer releases it or loses its session first. At any moment at most one living session has it. Clients get
  * the entries in the order in which the servers received them, except that jobs that keep failing take turns with the others (see
- * `TakenEntry.retry`). That holds strictly for a single consumer, and in a queue with limits. Otherwise consumers that want entries at the same
- * time form a wait queue and claim side by side: each skips as many entries as those ahead of it want, so a later entry can start first.
- * A new entry wakes the first waiter, although a newly arriving consumer may take the entry first. A waiter cannot block the others:
- * if it is dead or frozen, a consumer with a free slot takes its entries after at most 1.2 s and a few round trips.
+ * `TakenEntry.retry`). That holds strictly for a single consumer, and in a queue with limits. Otherwise a later entry can start first.
+ * Dead or frozen idle consumers delay an entry by at most 1.2 s and a few round trips. Writes that are attached to an entry
+ * (`TakenEntry.attachPut`) commit exactly once, with its acknowledgement.
  *
  * **Failure modes.** When the session expires before the answer to `put` arrives, and the entry is not there, the client cannot
  * know whether another client finished it or it was never added: `put` rejects with `mayHaveBeenApplied` (and `SESSION_EXPIRED`,
  * or how else the session ended). Put it again if the work is idempotent. Work may be done twice in any case, if a consumer loses
  * its session between the work and the acknowledgement. Make the work idempotent, or let the resource that it writes to check
  * `entry.fencingToken`. With several consumers, entries are finished in any order. A paused consumer learns that it lost its
- * entry from `entry.signal`, or when `acknowledge` rejects. A queue suits backlogs of up to 200,000 entries, and warns beyond that.
+ * entry from `entry.signal`, or when `acknowledge` rejects. A restore of a backup brings finished entries back.
  *
  * An entry that fails each time blocks a consumer that only releases it. Use `process`, set `attemptsMax`, or call `entry.retry` or
  * `entry.fail`.
  *
- * **Full queues.** Each claim is a node. So under a hard quota on nodes, producers leave the last three nodes free, for all
- * queues below it; a `put` into an empty queue leaves one. Each pause takes one of them, and limits that are set then take two, so four
- * such nodes can stop the other queues. While running jobs have the rest, `cancel`, `pause` and `setLimits` reject with `QUOTA_EXCEEDED`.
- * Under a quota on bytes a claim has no data, and servers with a full
- * memory reserve space for such empty nodes. Until there is space again, a failed job may lose its reason, and `retry` and `fail`
- * reject if the job's copy does not fit. `process` then goes on with other jobs, and another consumer may take that job before
- * its delay ends.
+ * **Full queues.** Each claim is a node, so under a hard quota producers leave the last three nodes free, and consumers can drain the
+ * queue. The manual's "Edge cases of the guarantees" has the exceptions, and the permissions that producers need for this.
  *
- * To leave nodes free, producers need two permissions:
+ * **Traffic.** A consumer asks the leader for as many entries as it has free slots, up to 64. Idle consumers write nothing: their server
+ * wakes as many as there is work for, and they look again three times per session timeout. Servers also answer counts, pages and
+ * lookups, so a client's traffic and memory do not grow with the backlog, which is tested up to a million entries.
  *
- * - Read in `/zookeeper/quota`. Without it they also stop batching.
- * - Delete below `<path>/receipts`. Each client exceeds a nearly full quota there once, to learn whether the servers enforce it.
- *   Other writes below the quota are refused for that moment.
+ * With Apache's servers and those of 0.10.0, clients use a fallback with the same guarantees. Consumers then claim in turns, about one batch
+ * in three round trips however many they are, so raise `concurrency`. Each client lists and watches the backlog, unless it only puts
+ * without keys. It warns beyond 200,000 entries, and rejects if the listing exceeds `maxReplyBytes`.
  *
- * The last nodes can be gone if producers race, you lower the quota, or other programs write below it. Then:
+ * **Layout**, below `<path>`:
  *
- * 1. Consumers delete empty directories and the producers' receipts. A `put` whose reply is lost just then may reject with
- *    `mayHaveBeenApplied`. kazoo's consumers cannot free quota.
- * 2. If that is not enough, they wait for the running jobs of this queue and its siblings.
- * 3. If no job runs, `take` and `process` reject. Raise the quota or delete nodes.
- *
- * **Traffic.** Consumers watch a queue that stays empty. Those that are not first also check their permission three times per session
- * timeout. While the queue has entries or is in use, they poll it once a second, and read the entries only if the unclaimed ones have
- * changed, or one has become due. Producers with keys that lose a race take turns in a wait queue of their own.
- *
- * A client that only puts, without keys, never reads the backlog. Any other client lists a queue of fewer than 100
- * jobs at each call. It lists a longer one twice, and then follows it with a persistent watch, which brings four events for each
- * job. The client drops the watch when more events have arrived since its last call than a new list would have names, plus 1,000.
- * It frees the memory, too, when it finds the queue empty or has neither used it nor waited for a job for four minutes. Servers before
- * ZooKeeper 3.6 have no persistent watches. They close the client's connection once when it asks for one, so other requests of that moment
- * get `CONNECTION_LOSS`. Each call then lists the queue.
- *
- * **Layout**: `<path>/entries/_c_<uuid>-entry-<rank of 15 digits>-<number>`, persistent; `<path>/taken/<same name>`, ephemeral,
- * while a client works on it; `<path>/waiting/...`, the nodes of a lock with `wants-<count>-` in their names, for waiting consumers; `<path>/receipts/<uuid>`, ephemeral, of a
- * client that has put an entry, next to such nodes for producers. With a delay and after `retry`, the entry's name starts with
- * `retry-<attempts>-<due time>-`. `<path>/failed` is another queue, with the reasons of its entries in `<path>/failed/reasons`. A
- * deduplication key stands before `entry-` in the name, as `key=<key>=`. A claim holds a UUID, and the client's `name` after a space.
- * `<path>/_tskeeper_paused`, persistent, exists during a pause, and `<path>/_tskeeper_limits` and `<path>/_tskeeper_admissions` while there are limits.
+ * | node | purpose |
+ * |---|---|
+ * | `entries/_c_<id>-entry-<rank of 15 digits>-<number>` | an entry. The id is a version 7 UUID with the time when it is first due. A key stands before `entry-`, as `key=<key>=`. With a delay and after `retry`, the name starts with `retry-<attempts>-<due time>-` |
+ * | `taken/<same name>` | its claim, ephemeral. It holds a UUID, and the client's `name` after a space |
+ * | `receipts/<uuid>` | ephemeral, of a client that has put an entry |
+ * | `failed` | another queue, with the reasons of its entries in `failed/reasons` |
+ * | `_tskeeper_paused`, `_tskeeper_paused_for` | a pause, and a timed one |
+ * | `_tskeeper_limits`, `_tskeeper_admissions` | the limits, and the recent claims |
+ * | `waiting/...`, `receipts/...-lock-<number>` | only in the fallback: consumers, and producers with keys, that wait for their turn |
  *
  * ```ts
  * const queue = new FifoQueue(zk, '/mails')
@@ -414,7 +437,7 @@ export class FifoQueue<T = NoCodec> extends Queue<T> {
     checks.checkMethods(
       FifoQueue.prototype,
       'FifoQueue.',
-      { put: { rejects: { data: rules.anything, options: PUT } }, ...TAKE_METHODS },
+      { put: { rejects: { data: rules.anything, options: PUT.put } }, ...TAKE_METHODS },
       clientOf,
     )
   }
@@ -433,7 +456,12 @@ export class FifoQueue<T = NoCodec> extends Queue<T> {
    * lost connections in a row, with `CONNECTION_LOSS` and its size.
    */
   put(data: Job<T, DataInput>, options?: PutOptions): Promise<string | null> {
-    return entriesOf(this).put('FifoQueue.put', data, 0, dueMsOf(this, options), options)
+    return entriesOf(this).put('FifoQueue.put', data, placeByPriority(this, options), options)
+  }
+
+  /** @internal */
+  [PREPARE_PUT](data: unknown, options: unknown): PreparedPut {
+    return preparePut(this, PUT.attached, placeByPriority, data, options)
   }
 }
 
@@ -452,7 +480,7 @@ export class PriorityQueue<T = NoCodec> extends Queue<T> {
     checks.checkMethods(
       PriorityQueue.prototype,
       'PriorityQueue.',
-      { put: { rejects: { data: rules.anything, options: PUT_WITH_PRIORITY } }, ...TAKE_METHODS },
+      { put: { rejects: { data: rules.anything, options: PUT_WITH_PRIORITY.put } }, ...TAKE_METHODS },
       clientOf,
     )
   }
@@ -463,13 +491,12 @@ export class PriorityQueue<T = NoCodec> extends Queue<T> {
 
   /** Adds an entry. The priority is a non-negative integer, and lower numbers are taken first. */
   put(data: Job<T, DataInput>, options: PutOptions & { readonly priority: number }): Promise<string | null> {
-    return entriesOf(this).put(
-      'PriorityQueue.put',
-      data,
-      checkRank(options.priority, 'priority'),
-      dueMsOf(this, options),
-      options,
-    )
+    return entriesOf(this).put('PriorityQueue.put', data, placeByPriority(this, options), options)
+  }
+
+  /** @internal */
+  [PREPARE_PUT](data: unknown, options: unknown): PreparedPut {
+    return preparePut(this, PUT_WITH_PRIORITY.attached, placeByPriority, data, options)
   }
 }
 
@@ -490,7 +517,7 @@ export class DelayQueue<T = NoCodec> extends Queue<T> {
       DelayQueue.prototype,
       'DelayQueue.',
       {
-        put: { rejects: { data: rules.anything, options: PUT_WITH_DELAY } },
+        put: { rejects: { data: rules.anything, options: PUT_WITH_DELAY.put } },
         putAt: { rejects: { data: rules.anything, options: PUT_AT } },
         ...TAKE_METHODS,
       },
@@ -510,18 +537,48 @@ export class DelayQueue<T = NoCodec> extends Queue<T> {
 
   /** Adds an entry that is due at `dueMs`, in milliseconds since 1970, or at once for 0. Refuses a value that can only be a duration, or seconds. */
   putAt(data: Job<T, DataInput>, options: PutOptions & { readonly dueMs: number }): Promise<string | null> {
-    const rank = checkRank(Math.ceil(options.dueMs), 'dueMs')
-    const nowMs = clientOf(this).runtime.clock.nowMs()
-    if (rank > 0 && rank < nowMs * DUE_SHARE_MIN) {
-      const message = `DelayQueue.putAt: dueMs is ${rank}, which is decades ago; it must be milliseconds since 1970, such as Date.now() + 60_000. For a duration, use put(job, { delayMs })`
-      throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
-    }
-    return entriesOf(this).put('DelayQueue.put', data, rank, rank > nowMs ? rank : 0, options)
+    return entriesOf(this).put('DelayQueue.put', data, placeByTime(this, options), options)
+  }
+
+  /** @internal */
+  [PREPARE_PUT](data: unknown, options: unknown): PreparedPut {
+    const place = (queue: Queue<T>, { delayMs = 0 }: PutOptions): Placement =>
+      placeByTime(queue, { dueMs: clientOf(queue).runtime.clock.nowMs() + delayMs })
+    return preparePut(this, PUT_WITH_DELAY.attached, place, data, options)
   }
 }
 
-function dueMsOf<T>(queue: Queue<T>, { delayMs = 0 }: PutOptions = {}): number {
-  return delayMs > 0 ? clientOf(queue).runtime.clock.nowMs() + delayMs : 0
+interface PreparedPut {
+  readonly zk: ZooKeeper
+  readonly entry: NewQueueEntry
+}
+
+function preparePut<T>(
+  queue: Queue<T>,
+  rule: Rule,
+  place: (queue: Queue<T>, options: PutOptions) => Placement,
+  data: unknown,
+  given: unknown,
+): PreparedPut {
+  const [options = {}] = checks.checkArguments('attachPut', { options: rule }, [given as PutOptions | undefined])
+  return {
+    zk: clientOf(queue),
+    entry: entriesOf(queue).entryOf('attachPut', data, place(queue, options), options.deduplicationKey),
+  }
+}
+
+function placeByPriority<T>(queue: Queue<T>, { priority = 0, delayMs = 0 }: PutOptions & { priority?: number } = {}): Placement {
+  return { rank: checkRank(priority, 'priority'), dueMs: delayMs > 0 ? clientOf(queue).runtime.clock.nowMs() + delayMs : 0 }
+}
+
+function placeByTime<T>(queue: Queue<T>, { dueMs }: { readonly dueMs: number }): Placement {
+  const rank = checkRank(Math.ceil(dueMs), 'dueMs')
+  const nowMs = clientOf(queue).runtime.clock.nowMs()
+  if (rank > 0 && rank < nowMs * DUE_SHARE_MIN) {
+    const message = `DelayQueue.putAt: dueMs is ${rank}, which is decades ago; it must be milliseconds since 1970, such as Date.now() + 60_000. For a duration, use put(job, { delayMs })`
+    throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: queue.path })
+  }
+  return { rank, dueMs: rank > nowMs ? rank : 0 }
 }
 
 function checkRank(rank: number, what: string): number {

@@ -17,6 +17,10 @@ import { backOffUntilConnected, isQuotaOrMemoryError, retryAcrossSessions } from
 const RESERVE = 3
 /** With this many free nodes, storing an entry or a failure reason leaves the reserve intact, even if it needs new directories. */
 const AMPLE_CAPACITY = RESERVE + 5
+/** With fewer free nodes than this above the ample ones, other clients' writes may use them up at any time. */
+const QUOTA_MARGIN = 256
+/** How often a busy client checks that a queue still has no quota. */
+export const QUOTA_RECHECK_MS = 1_000
 /** The number of nodes that `isEnforced` creates: enough to stay above a nearly full quota while consumers delete entries. */
 const PROBE_NODES = 32
 /** The most sibling queues in which a consumer looks for claims. */
@@ -26,6 +30,8 @@ const SIBLINGS_MAX = 256
 const REFUSALS_MAX = 7
 /** After this many refusals, it no longer expects running jobs to free the quota. */
 const IMPATIENT_FROM = 3
+/** `take` rejects after this many consecutive quota or memory errors during which no other consumer had claimed an entry. */
+const STANDSTILLS_MAX = 3
 
 const enforcesQuotas = new WeakMap<ZooKeeper, boolean>()
 
@@ -61,7 +67,7 @@ export function nodeQuotaAboveReserve(capacity: number | null): number {
 }
 
 /** Adds the remedy to a quota or memory error. Returns other errors unchanged. */
-export function withQuotaAdvice(cause: unknown, path: string, action: string, alternative = 'delete nodes'): unknown {
+function withQuotaAdvice(cause: unknown, path: string, action: string, alternative = 'delete nodes'): unknown {
   if (!isZooKeeperError(cause) || !isQuotaOrMemoryError(cause)) return cause
   const remedy = cause.code === 'QUOTA_EXCEEDED' ? 'raise the hard quota with setquota' : 'give the servers more memory'
   cause.message = `${path} has no space left to ${action}: ${remedy}, or ${alternative} (${cause.message})`
@@ -94,6 +100,48 @@ export async function quotaErrorForPut(zk: ZooKeeper, queue: string, capacity: n
   if (stats[1] === null) await deleteEmpty(zk, [`${queue}/${layouts.RECEIPTS_DIRECTORY}`, ...(stats[2] === null ? [queue] : [])])
   const error = new ZooKeeperError('QUOTA_EXCEEDED', 'QUOTA_EXCEEDED: consumers need the last nodes', { path: queue })
   return withQuotaAdvice(error, queue, 'add an entry')
+}
+
+/** What a client knows of the queues that its acknowledgements put into, by path on the server. */
+const targetsOfClient = new WeakMap<ZooKeeper, Map<string, { unlimitedUntilMs: number; sentCount: number }>>()
+
+/**
+ * Rejects if `count` puts that commit with a job of `source` would use the reserve of `target`. Dispose of the result after the commit.
+ * Under a quota it calls `makeReceipt`, because clients that race can still use up the reserve.
+ */
+export async function admitAttachedPuts(
+  zk: ZooKeeper,
+  source: string,
+  target: string,
+  count: number,
+  acl: readonly Acl[],
+  makeReceipt: () => Promise<unknown>,
+): Promise<Disposable | null> {
+  const targets = targetsOfClient.getOrInsertComputed(rootClientOf(zk), () => new Map())
+  const nowMs = zk.runtime.clock.monotonicMs()
+  if (nowMs < (targets.get(zk.chroot + target)?.unlimitedUntilMs ?? 0)) return null
+  if (targets.size > SIBLINGS_MAX) for (const [key, { sentCount }] of targets) if (sentCount === 0) targets.delete(key)
+  const known = targets.getOrInsert(zk.chroot + target, { unlimitedUntilMs: 0, sentCount: 0 })
+  // The servers count only applied nodes, so count this client's other acknowledgements, too.
+  const othersCount = known.sentCount
+  known.sentCount += count
+  using admission = new DisposableStack()
+  admission.defer(() => (known.sentCount -= count))
+  const capacity = (await remainingNodeQuota(zk, target)) ?? Number.POSITIVE_INFINITY
+  if (!Number.isFinite(capacity)) known.unlimitedUntilMs = nowMs + QUOTA_RECHECK_MS
+  if (nodeQuotaAboveReserve(capacity - othersCount - count) >= QUOTA_MARGIN) return admission.move()
+  // Under one quota, a job that becomes one other job needs no room. Refusing it would stop the pipeline that frees the quota.
+  const isShared = Number.isFinite(await remainingNodeQuota(zk, commonAncestorOf(source, target)))
+  if (isShared && count === 1) return admission.move()
+  if (!isShared) await makeReceipt()
+  const room = capacity - othersCount - count + (isShared ? 2 : 0)
+  const refusal = nodeQuotaAboveReserve(room) < 0 ? await quotaErrorForPut(zk, target, room, acl) : null
+  if (refusal !== null) throw refusal
+  return admission.move()
+}
+
+function commonAncestorOf(path: string, other: string): string {
+  return `${other}/`.startsWith(`${path}/`) ? path || '/' : commonAncestorOf(parentPathOf(path), other)
 }
 
 /** Whether the servers enforce hard quotas (`enforceQuota`). No request reports that, so each client briefly exceeds a quota once. */
@@ -129,7 +177,7 @@ function familyOf(queue: string): [main: string, failed: string] {
 }
 
 /** Whether the queue, or a sibling below the same quota, has claims whose release would free quota. `zxids` changes with the claims. */
-export async function claimsSharingQuota(zk: ZooKeeper, queue: string): Promise<{ exist: boolean; zxids: string }> {
+async function claimsSharingQuota(zk: ZooKeeper, queue: string): Promise<{ exist: boolean; zxids: string }> {
   const family = familyOf(queue)
   const parent = parentPathOf(family[0]) || '/'
   const names = Number.isFinite(await remainingNodeQuota(zk, parent)) ? await zk.children(parent).catch(() => []) : []
@@ -141,11 +189,32 @@ export async function claimsSharingQuota(zk: ZooKeeper, queue: string): Promise<
   return { exist: used.some(({ numChildren }) => numChildren > 0), zxids: used.map(({ pzxid }) => pzxid).join() }
 }
 
+/** Tells a consumer whose claims are refused when to give up: if no other consumer holds, creates or deletes a claim for several tries. */
+export class QuotaStandstill {
+  readonly #zk: ZooKeeper
+  readonly #queue: string
+  #count = 0
+  #zxids = ''
+
+  constructor(zk: ZooKeeper, queue: string) {
+    this.#zk = zk
+    this.#queue = queue
+  }
+
+  /** Call it after each refusal. */
+  async isReached(): Promise<boolean> {
+    const { exist, zxids } = await claimsSharingQuota(this.#zk, this.#queue)
+    this.#count = exist || zxids !== this.#zxids ? 0 : this.#count + 1
+    this.#zxids = zxids
+    return this.#count === STANDSTILLS_MAX
+  }
+}
+
 /**
  * The last resort: deletes the producers' receipts, which they create again, and empty containers, which the servers would delete
  * later. Does nothing and returns false if the queue has other claims than the caller's, because their release frees quota.
  */
-export async function reclaimQuota(zk: ZooKeeper, queue: string, ownClaims: number): Promise<boolean> {
+async function reclaimQuota(zk: ZooKeeper, queue: string, ownClaims: number): Promise<boolean> {
   const list = (path: string): Promise<string[]> => listDirectory(zk, path, null).catch(() => [])
   if ((await list(`${queue}/${layouts.CLAIMS_DIRECTORY}`)).length > ownClaims) return false
   const family = familyOf(queue)
@@ -163,27 +232,42 @@ export async function reclaimQuota(zk: ZooKeeper, queue: string, ownClaims: numb
   return true
 }
 
-/** Runs an operator's `write`, and frees quota for it if necessary. `action` describes it in an error. */
+/** Who writes. A worker never waits, and has its own claims counted. An operator's call waits, until `signal` ends it. */
+export type Writer = { readonly ownClaims: 0 | 1 } | { readonly signal: AbortSignal }
+
+/** Runs `write`, and frees quota for it if it is refused. `action` describes it in an error, which names the remedy. */
 export async function withFreedQuota<T>(
   zk: ZooKeeper,
   queue: string,
   action: string,
-  signal: AbortSignal,
+  writer: Writer,
   write: () => Promise<T>,
 ): Promise<T> {
   for (let refusals = 1; ; refusals += 1) {
     try {
       return await write()
     } catch (error) {
-      if (!isZooKeeperError(error, 'QUOTA_EXCEEDED')) throw withQuotaAdvice(error, queue, action)
-      if (refusals === REFUSALS_MAX) {
-        const claims = await unlessAborted(signal, claimsSharingQuota(zk, queue))
-        throw withQuotaAdvice(error, queue, action, claims.exist ? 'try again when running jobs have finished' : undefined)
-      }
-      await backOffUntilConnected(zk, signal, refusals)
-      await unlessAborted(signal, reclaimQuota(zk, queue, refusals < IMPATIENT_FROM ? 0 : Number.POSITIVE_INFINITY))
+      if (!isQuotaOrMemoryError(error)) throw error
+      if (refusals < REFUSALS_MAX && (await makeRoom(zk, queue, writer, error, refusals))) continue
+      const mayPass = 'signal' in writer && (await unlessAborted(writer.signal, claimsSharingQuota(zk, queue))).exist
+      throw withQuotaAdvice(error, queue, action, mayPass ? 'try again when running jobs have finished' : undefined)
     }
   }
+}
+
+/** Returns whether a refused write is worth another try. */
+async function makeRoom(zk: ZooKeeper, queue: string, writer: Writer, refusal: unknown, refusals: number): Promise<boolean> {
+  const isQuota = isZooKeeperError(refusal, 'QUOTA_EXCEEDED')
+  if ('signal' in writer) {
+    if (!isQuota) return false
+    await backOffUntilConnected(zk, writer.signal, refusals)
+    await unlessAborted(writer.signal, reclaimQuota(zk, queue, refusals < IMPATIENT_FROM ? 0 : Number.POSITIVE_INFINITY))
+    return true
+  }
+  // At first, another consumer may be freeing quota for its own claim.
+  if (writer.ownClaims === 0) return refusals < IMPATIENT_FROM || (await reclaimQuota(zk, queue, 0))
+  // A job that cannot move does not stop the queue. So it costs the producers their receipts only once, and only if nodes are short.
+  return refusals === 1 && isQuota && (await mayBeAtCountQuota(zk, queue)) && (await reclaimQuota(zk, queue, 1))
 }
 
 /** Deletes those of the nodes that are empty containers, if it can, and returns their number. */

@@ -1,7 +1,7 @@
 import { EventEmitter, once } from 'node:events'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
-import { decodeText, type Logger, Perm, silentLogger } from '@tskeeper/client'
-import { expect, expectTypeOf, test, vi } from 'vitest'
+import { decodeText, internalChecks, type Logger, Perm, silentLogger } from '@tskeeper/client'
+import { expect, expectTypeOf, vi } from 'vitest'
 import { z } from 'zod'
 import {
   FifoQueue,
@@ -14,6 +14,7 @@ import {
   textCodec,
 } from '../../src/index.ts'
 import { untilAborted } from '../../src/session/cancellation.ts'
+import { fallbackTest, recordLooks, test } from '../support/queue-routes.ts'
 import { latch, Opcode, until, World } from '../support/test-world.ts'
 
 const PATH = '/jobs'
@@ -305,11 +306,13 @@ test.each([
   const worker = new FifoQueue(zk, PATH, { ...TEXT, attemptsMax: setting.attemptsMax })
   const processing = worker.process(handler, { concurrency: 2, signal: stop.signal })
   await until(() => seen.length === 1)
-  const exists = vi.spyOn(zk, 'exists')
+  const [exists, looks] = [vi.spyOn(zk, 'exists'), recordLooks(zk)]
+  const sightCount = (): number =>
+    exists.mock.calls.filter(([path]) => path === held.path).length + looks().filter(({ deferred }) => deferred.length > 0).length
   await held.release()
-  await until(() => seen.length === 2 || exists.mock.calls.filter(([path]) => path === held.path).length > 1)
-  const lists = vi.spyOn(zk, 'children')
-  await until(() => seen.length === 2 || lists.mock.calls.length > 4)
+  await until(() => seen.length === 2 || sightCount() > 1)
+  const [lists, laterLooks] = [vi.spyOn(zk, 'children'), recordLooks(zk)]
+  await until(() => seen.length === 2 || lists.mock.calls.length > 4 || laterLooks().length > 2)
   expect(seen).toEqual(setting.waits ? ['slow'] : ['slow', 'suspect'])
   finish.open()
   await until(() => seen.length === 2)
@@ -521,11 +524,12 @@ test.each([false, true])(
     const [queue, rival] = [new FifoQueue(zk, PATH), new FifoQueue(other, PATH)]
     for (const job of 'abc') await queue.put(job)
     const entries = [await queue.take(), await queue.take(), await queue.take()]
-    const multi = zk.multi.bind(zk)
+    const hooks = internalChecks.hooksOf(zk)
+    const deleteAll = hooks.deleteAll.bind(hooks)
     let successor: Promise<TakenEntry> | undefined
     // The rival claims the entry while the refusal of the shared transaction is on its way.
-    vi.spyOn(zk, 'multi').mockImplementationOnce((...args) =>
-      multi(...args).catch(async (refusal: unknown) => {
+    vi.spyOn(hooks, 'deleteAll').mockImplementationOnce((...args) =>
+      deleteAll(...args).catch(async (refusal: unknown) => {
         await (successor = rival.take())
         if (closes) await zk.close()
         throw refusal
@@ -650,12 +654,12 @@ test.each([
   expect(lost).toEqual([])
 })
 
-test('a busy consumer reads a long queue ahead of its acknowledgements, whose fsync would delay the read', async () => {
+fallbackTest('a busy consumer reads a long queue ahead of its acknowledgements, whose fsync would delay the read', async () => {
   await using world = await World.start()
   const zk = await world.client()
   const queue = new FifoQueue(zk, PATH, TEXT)
   await Promise.all(Array.from({ length: 150 }, () => queue.put('job')))
-  const [reads, writes] = [vi.spyOn(zk, 'exists'), vi.spyOn(zk, 'multi')]
+  const [reads, writes] = [vi.spyOn(zk, 'exists'), vi.spyOn(internalChecks.hooksOf(zk), 'deleteAll')]
   const stop = new AbortController()
   let count = 0
   const handler = async (): Promise<void> => {

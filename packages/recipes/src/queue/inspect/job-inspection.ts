@@ -1,0 +1,180 @@
+// Inspects and repairs a queue without taking its jobs: the counts, single jobs, and the jobs in `failed`.
+
+import { isZooKeeperError } from '@tskeeper/client'
+import { layouts } from '../../client-internals.ts'
+import { releaseLeaseOnDispose } from '../../lock/lease.ts'
+import { childPath, readNode } from '../../nodes/directory.ts'
+import { unlessAborted, type WaitOptions, withRecipeTimeout } from '../../session/cancellation.ts'
+import { retryAcrossSessions } from '../../session/retry.ts'
+import { type EntryName, jobIdOf, parseEntryName } from '../entry-name.ts'
+import { EntryQueue, type Job } from '../entry-queue.ts'
+import { type Failure, failureReasonPath, readFailure, sweepFailureReasons } from '../failure-reasons.ts'
+import { QueueExtension } from '../queue-extension.ts'
+import type { TakenEntry } from '../take/taken-entry.ts'
+import { findByKey, findEntry, type JobSelector } from './cancel-jobs.ts'
+import { type JobState, jobStateOf, type ListedJob, pagesOf, readListedJob, type Steps, stepsOf } from './job-listing.ts'
+
+/** The jobs of a queue, by state. */
+export interface JobCounts {
+  /** Jobs that a consumer can take now. */
+  readonly waiting: number
+  /** Jobs that a consumer has claimed. */
+  readonly running: number
+  /** Jobs that are not due yet, including retries. */
+  readonly delayed: number
+  /** Jobs in the queue `failed`. */
+  readonly failed: number
+  /** How long the oldest waiting job has been due. Null if no job waits, or this client may not read it. */
+  readonly oldestWaitingMs: number | null
+  /**
+   * The age of the oldest unfinished job, from its `firstDueMs`. It also grows for a job that hangs, or is always retried or given back, so
+   * it reveals a stuck queue. 0 if no job has been due, or this client may not read it.
+   */
+  readonly oldestAgeMs: number
+}
+
+/** A job in the queue `failed`. */
+export interface FailedJob extends Failure {
+  /** The id that the job has had since `put`. See `jobIdOf`. */
+  readonly id: string
+  readonly path: string
+  readonly data: Uint8Array
+  /** Puts the job back, as `TakenEntry.requeue` does. Returns false if another client has taken it meanwhile. */
+  requeue(options?: WaitOptions): Promise<boolean>
+  /** Deletes the job and its reason. Returns false if another client has taken it meanwhile. */
+  discard(options?: WaitOptions): Promise<boolean>
+}
+
+/** A failed job of a queue whose jobs have the type `T`. */
+export interface TypedFailedJob<T> extends FailedJob {
+  /** Decodes `data` with the queue's codec, or returns it without one. Throws the codec's error, which may be why the job failed. */
+  decode(): T
+}
+
+/** A job that `job` has found. `state` tells the two forms apart. */
+export type FoundJob<T = Uint8Array> =
+  (ListedJob<T> & { readonly state: JobState }) | (TypedFailedJob<T> & { readonly state: 'failed' })
+
+type FailedJobOf<T> = TypedFailedJob<Job<T, Uint8Array>>
+
+/** The most jobs that `failures` returns, because it reads their data. */
+const FAILURES_MAX = 1_000
+
+export async function countJobs<T>(queue: EntryQueue<T>, signal: AbortSignal): Promise<JobCounts> {
+  const { zk, path } = queue
+  const nowMs = zk.runtime.clock.nowMs()
+  const [{ oldest, eldest, waiting, running, delayed }, failed] = await Promise.all([
+    queue.extension.ask({ kind: 'count', nowMs, isRankTime: queue.isRankTime }, signal),
+    new QueueExtension(zk, `${path}/${layouts.DEAD_LETTER_DIRECTORY}`).ask({ kind: 'size' }, signal),
+  ])
+  const read = async (entry: EntryName): Promise<{ readonly entry: EntryName; readonly ctime: number }[]> => {
+    const stat = await retryAcrossSessions(zk, signal, () =>
+      zk.exists(childPath(`${path}/${layouts.ENTRIES_DIRECTORY}`, entry.name)),
+    ).catch((error: unknown) => (isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error)))
+    // A consumer may have finished the job meanwhile.
+    return stat === null ? [] : [{ entry, ctime: stat.ctime }]
+  }
+  const jobs = (await Promise.all([...oldest, ...eldest].flatMap((name) => parseEntryName(name) ?? []).map(read))).flat()
+  const ageOf = (times: number[]): number | null => (times.length === 0 ? null : Math.max(0, nowMs - Math.min(...times)))
+  const waitingSince = jobs
+    .filter(({ entry }) => oldest.includes(entry.name))
+    .map(({ entry, ctime }) => Math.max(ctime, queue.dueMs(entry)))
+  const dueSince = jobs.map(({ entry, ctime }) => layouts.firstDueMs(entry, ctime, queue.isRankTime))
+  const oldestAgeMs = ageOf(dueSince.filter((timeMs) => timeMs <= nowMs || waiting + running > 0)) ?? 0
+  return { waiting, running, delayed, failed, oldestWaitingMs: ageOf(waitingSince), oldestAgeMs }
+}
+
+/** Finds a job by its id, its key, or a path that it has had. */
+export async function findJob<T>(
+  queue: EntryQueue<T>,
+  job: NonNullable<JobSelector>,
+  signal: AbortSignal,
+): Promise<FoundJob<Job<T, Uint8Array>> | null> {
+  const [{ zk, path }, failed] = [queue, new EntryQueue(...queue.failed)]
+  const find = (where: EntryQueue<T> | EntryQueue): Promise<EntryName | null> => {
+    if (typeof job !== 'string') return findByKey(where, where === failed ? 'last key' : 'key', job.deduplicationKey, signal)
+    // A path names the job only in its own directory.
+    const isFailedPath = job.startsWith(`${failed.path}/${layouts.ENTRIES_DIRECTORY}/`)
+    return findEntry(where, job.startsWith('/') && isFailedPath !== (where === failed) ? jobIdOf(job) : job, 'job', signal)
+  }
+  // A job that is requeued between the first two searches is in neither result, so both run twice.
+  for (let misses = 0; misses < 2;) {
+    const entry = await find(queue)
+    if (entry !== null) {
+      const claim = await retryAcrossSessions(zk, signal, () =>
+        zk.exists(`${path}/${layouts.CLAIMS_DIRECTORY}/${entry.name}`),
+      ).catch((error: unknown) => isZooKeeperError(error, 'NO_AUTH') || Promise.reject(error))
+      const state = jobStateOf(claim !== null, queue.dueMs(entry), zk.runtime.clock.nowMs())
+      const listed = await readListedJob(queue, state, entry, signal)
+      if (listed !== null) return Object.assign(listed, { state })
+      continue
+    }
+    const letter = await find(failed)
+    const [failure] = letter === null ? [] : await readJobs(queue, failed, [letter], signal)
+    if (failure !== undefined) return { ...failure, state: 'failed' }
+    misses += 1
+  }
+  return null
+}
+
+/** The oldest jobs of the queue `failed`. */
+export function readOldestFailedJobs<T>(queue: EntryQueue<T>, options: WaitOptions | undefined): Promise<FailedJobOf<T>[]> {
+  const failed = new EntryQueue(...queue.failed)
+  return withRecipeTimeout(failed.zk, `reading ${failed.path}`, options, async (signal) => {
+    const names = await Array.fromAsync(failedNames(failed, (task) => task(signal), FAILURES_MAX))
+    return await readJobs(queue, failed, names.flat(), signal)
+  })
+}
+
+/** Yields only the jobs that are in `failed` at the start, so a loop that requeues them ends even if they fail again. */
+export async function* allFailures<T>(queue: EntryQueue<T>, signal: AbortSignal | undefined): AsyncGenerator<FailedJobOf<T>> {
+  const failed = new EntryQueue(...queue.failed)
+  const step = stepsOf(failed.zk, `reading ${failed.path}`, signal)
+  for await (const names of failedNames(failed, step, Number.POSITIVE_INFINITY))
+    yield* await step((signal) => readJobs(queue, failed, names, signal))
+}
+
+async function* failedNames(failed: EntryQueue, step: Steps, countMax: number): AsyncGenerator<EntryName[]> {
+  await step((signal) => unlessAborted(signal, sweepFailureReasons(failed.zk, failed.path)))
+  let left = countMax
+  for await (const names of pagesOf(failed, 'all', null, step)) {
+    yield names.slice(0, left)
+    if ((left -= names.length) <= 0) return
+  }
+}
+
+async function readJobs<T>(
+  queue: EntryQueue<T>,
+  failed: EntryQueue,
+  names: readonly EntryName[],
+  signal: AbortSignal,
+): Promise<FailedJobOf<T>[]> {
+  const jobs = await unlessAborted(signal, Promise.all(names.map((name) => readFailedJob(failed, name))))
+  return jobs.filter((job) => job !== null).map((job) => ({ ...job, decode: () => queue.decode(job.data) }))
+}
+
+export async function readFailedJob(failed: EntryQueue, name: EntryName): Promise<FailedJob | null> {
+  const { zk } = failed
+  const path = childPath(`${failed.path}/${layouts.ENTRIES_DIRECTORY}`, name.name)
+  const node = await readNode(zk, path, null)
+  if (node === null) return null
+  const ending =
+    (what: string, end: (entry: TakenEntry, signal: AbortSignal) => Promise<void>) =>
+    (options?: WaitOptions): Promise<boolean> =>
+      withRecipeTimeout(zk, `${what} ${path}`, options, async (signal) => {
+        const entry = await failed.takeNamed(name, signal)
+        if (entry === null) return false
+        await using _ = releaseLeaseOnDispose(entry, signal)
+        await end(entry, signal)
+        return true
+      })
+  const failure = await readFailure(zk, failureReasonPath(failed.path, name), node.stat)
+  return {
+    id: jobIdOf(path),
+    path,
+    data: node.data,
+    ...failure,
+    requeue: ending('requeuing', (entry, signal) => entry.requeue({ signal })),
+    discard: ending('discarding', (entry, signal) => entry.acknowledge({ signal })),
+  }
+}

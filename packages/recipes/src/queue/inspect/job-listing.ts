@@ -1,0 +1,192 @@
+// Lists the waiting, delayed and running jobs of a queue without taking them.
+
+import { decodeText, isZooKeeperError, type NodeValue, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { checks, layouts } from '../../client-internals.ts'
+import { nodeNameOf, readNode } from '../../nodes/directory.ts'
+import { withRecipeTimeout } from '../../session/cancellation.ts'
+import { retryAcrossSessions } from '../../session/retry.ts'
+import { type EntryName, isDelayed, parseEntryName } from '../entry-name.ts'
+import type { EntryQueue, Job } from '../entry-queue.ts'
+
+/** The states of the jobs in a queue, as `jobCounts` counts them. Failed jobs are in a queue of their own. */
+export type JobState = 'waiting' | 'delayed' | 'running'
+
+/** Options of `jobs`. */
+export interface JobListOptions {
+  /** The most jobs to list. No limit by default. */
+  readonly limit?: number
+  /** Continues after this job: the `path` of the previous page's last job, which need not exist any more. */
+  readonly after?: string | undefined
+  /** Ends the iteration with `ABORTED`. */
+  readonly signal?: AbortSignal
+}
+
+/** A job that waits, is delayed or runs. */
+export interface ListedJob<T = Uint8Array> {
+  /** The job's id, which `cancel`, `job` and `runNow` accept. See `jobIdOf`. */
+  readonly id: string
+  /** The job's present path. */
+  readonly path: string
+  /** The payload. Null if the job's ACL hides it from this client. */
+  readonly data: Uint8Array | null
+  /** When the job was put, or last put back by a retry, in milliseconds since 1970. Null if the job is hidden. */
+  readonly queuedAtMs: number | null
+  /** When the job was or will be first due: see `TakenEntry.firstDueMs`. Null for a hidden job whose id has no time. */
+  readonly firstDueMs: number | null
+  /** When the job is or was due, in milliseconds since 1970. Null for a job without a delay. */
+  readonly dueMs: number | null
+  /** The attempts so far, including a running one. For a hidden job, only those up to its last retry. */
+  readonly attempts: number
+  /** The worker of a running job. Null for other jobs, and if the claim's ACL hides it. */
+  readonly worker: JobWorker | null
+  /** Decodes `data` with the queue's codec, or returns it without one. Throws the codec's error, or `NO_AUTH` if the job is hidden. */
+  decode(): T
+}
+
+/** The client that has claimed a job. */
+export interface JobWorker {
+  /** The client's option `name`. Empty without one, at a full quota or memory, and for kazoo. */
+  readonly name: string
+  /** The session id in hex, such as `0x100004f2a6b0001`. */
+  readonly session: string
+  /** When it claimed the job, in milliseconds since 1970. */
+  readonly startedAtMs: number
+}
+
+/** How many payloads a listing reads at a time. */
+const PAGE = 32
+/** How many names a member is asked for at a time. */
+export const NAMES_PAGE = 512
+
+/**
+ * Returns a job's id, which `tskeeper queue` and the console show. Unlike the path, it stays the same from `put` through retries to
+ * `failed`. Pass the result of `put`. Null gives null.
+ *
+ * Jobs from kazoo have no lasting id. The result is then the node's name, which changes with the path, and which a later job may have too.
+ */
+export function jobIdOf(path: string): string
+export function jobIdOf(path: string | null): string | null
+export function jobIdOf(path: string | null): string | null {
+  if (path === null) return null
+  checks.checkArguments('jobIdOf', { path: checks.path }, [path])
+  return layouts.jobIdOf(path)
+}
+
+export async function* listJobs<T>(
+  queue: EntryQueue<T>,
+  state: JobState,
+  { limit = Number.POSITIVE_INFINITY, after, signal }: JobListOptions,
+): AsyncGenerator<ListedJob<Job<T, Uint8Array>>> {
+  if (after !== undefined && parseEntryName(nodeNameOf(after)) === null)
+    throw new ZooKeeperError('BAD_ARGUMENTS', `after must be the path of a listed job, and is ${JSON.stringify(after)}`)
+  const step = stepsOf(queue.zk, `listing the jobs of ${queue.path}`, signal)
+  let wanted = limit
+  for await (const names of pagesOf(queue, state, after === undefined ? null : nodeNameOf(after), step)) {
+    // Jobs that have ended meanwhile do not count toward the limit, so only the last page is short.
+    while (names.length > 0 && wanted > 0) {
+      const page = names.splice(0, wanted)
+      const read = await step((signal) => Promise.all(page.map((name) => readListedJob(queue, state, name, signal))))
+      const jobs = read.filter((job) => job !== null)
+      wanted -= jobs.length
+      yield* jobs
+    }
+    if (wanted <= 0) return
+  }
+}
+
+/** Runs each step of an iteration with the client's deadline for recipes. */
+export type Steps = <R>(task: (signal: AbortSignal) => Promise<R>) => Promise<R>
+
+export function stepsOf(zk: ZooKeeper, what: string, signal: AbortSignal | undefined): Steps {
+  return (task) => withRecipeTimeout(zk, what, signal === undefined ? {} : { signal }, task)
+}
+
+/** The entries in a state, a few at a time. It leaves out those that are put after its start, so it ends however fast they come. */
+export async function* pagesOf<T>(
+  { zk, path, extension, isRankTime }: EntryQueue<T>,
+  state: checks.queues.JobQuery<'page'>['state'],
+  first: string | null,
+  step: Steps,
+  size: number = PAGE,
+): AsyncGenerator<EntryName[]> {
+  const query = { kind: 'page', state, nowMs: zk.runtime.clock.nowMs(), isRankTime, count: NAMES_PAGE } as const
+  let after = first
+  let zxid: number | null = null
+  do {
+    const page: checks.queues.JobQueries['page']['answer'] = await step((signal) =>
+      extension.ask({ ...query, after, zxid }, signal),
+    )
+    const entries = page.names.flatMap((name) => parseEntryName(name) ?? [])
+    // The client may have moved to a member without an index, whose listing also shows the later entries.
+    const zxidMax = page.zxid === null ? zxid : null
+    for (let start = 0; start < entries.length; start += size) {
+      const part = entries.slice(start, start + size)
+      yield zxidMax === null ? part : await step((signal) => createdUntil(zk, path, part, zxidMax, signal))
+    }
+    ;({ next: after, zxid } = page)
+  } while (after !== null)
+}
+
+/** Also leaves out the entries whose ACL hides when they were created. */
+async function createdUntil(
+  zk: ZooKeeper,
+  queue: string,
+  entries: EntryName[],
+  zxid: number,
+  signal: AbortSignal,
+): Promise<EntryName[]> {
+  const statOf = ({ name }: EntryName) =>
+    retryAcrossSessions(zk, signal, () => zk.exists(`${queue}/${layouts.ENTRIES_DIRECTORY}/${name}`)).catch((error: unknown) =>
+      isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error),
+    )
+  const stats = await Promise.all(entries.map(statOf))
+  return entries.filter((_, at) => (stats[at]?.czxid ?? Number.POSITIVE_INFINITY) <= zxid)
+}
+
+export function jobStateOf(isClaimed: boolean, dueMs: number, nowMs: number): JobState {
+  return isClaimed ? 'running' : dueMs <= nowMs ? 'waiting' : 'delayed'
+}
+
+/** Returns null if the job has ended since it was listed. */
+export async function readListedJob<T>(
+  queue: EntryQueue<T>,
+  state: JobState,
+  entry: EntryName,
+  signal: AbortSignal,
+): Promise<ListedJob<Job<T, Uint8Array>> | null> {
+  const path = `${queue.path}/${layouts.ENTRIES_DIRECTORY}/${entry.name}`
+  /** Undefined if the node's ACL hides it. */
+  const read = (path: string): Promise<NodeValue | null | undefined> =>
+    readNode(queue.zk, path, signal).catch((error: unknown) =>
+      isZooKeeperError(error, 'NO_AUTH') ? undefined : Promise.reject(error),
+    )
+  const [node, claim] = await Promise.all([
+    read(path),
+    state === 'running' ? read(`${queue.path}/${layouts.CLAIMS_DIRECTORY}/${entry.name}`) : undefined,
+  ])
+  if (node === null || claim === null) return null
+  const dueMs = queue.dueMs(entry)
+  const job = {
+    id: layouts.jobIdOf(path),
+    path,
+    data: node?.data ?? null,
+    queuedAtMs: node?.stat.ctime ?? null,
+    firstDueMs: node === undefined ? entry.idTimeMs || null : layouts.firstDueMs(entry, node.stat.ctime, queue.isRankTime),
+    dueMs: isDelayed({ retryAtMs: dueMs }) ? dueMs : null,
+    attempts: entry.attempts + (node === undefined ? 0 : Math.max(0, layouts.claimCountOf(node.stat))),
+    worker: claim === undefined ? null : workerOf(claim),
+  }
+  const decode = (): Job<T, Uint8Array> => {
+    if (node === undefined) throw new ZooKeeperError('NO_AUTH', `this client may not read the job ${path}`, { path })
+    return queue.decode(node.data)
+  }
+  return Object.defineProperty(job, 'decode', { value: decode }) as ListedJob<Job<T, Uint8Array>>
+}
+
+function workerOf({ data, stat }: NodeValue): JobWorker {
+  return {
+    name: layouts.parseClaimText(decodeText(data)).workerName,
+    session: `0x${BigInt.asUintN(64, stat.ephemeralOwner).toString(16)}`,
+    startedAtMs: stat.ctime,
+  }
+}

@@ -1,0 +1,74 @@
+// Counts how often a queue entry has been claimed. The count comes from the entry's Stat: cversion / 2 - aversion.
+//
+// Each claim creates and deletes a child of the entry in one transaction, which adds 2 to `cversion`. This also counts consumers
+// that crash, and leaves no child that would keep other libraries from deleting the entry. To undo a claim that never reached the
+// caller, the client writes the entry's ACL again, which adds 1 to `aversion`. The data's `version` cannot serve as the counter,
+// because consumers may save their progress in the data.
+//
+// If an ACL or a hard quota refuses the child, each client counts its own claims in memory.
+
+import { isZooKeeperError, type Stat, type ZooKeeper } from '@tskeeper/client'
+import type { UnknownOptionHints } from '../../argument-rules.ts'
+import { layouts } from '../../client-internals.ts'
+import { rootClientOf } from '../../nodes/directory.ts'
+import { retryAcrossSessions, retryInSession } from '../../session/retry.ts'
+
+/** Other libraries set these for each job or worker. */
+export const QUEUE_OPTION_HINTS: UnknownOptionHints = {
+  'attemptsMax maxAttempts attempts retries': "pass { attemptsMax } to the constructor of the consumer's queue",
+  'limiter rate rateLimit runningMax': 'call queue.setLimits({ runningMax, rate }), which limits all workers together',
+  codec: 'pass it to the constructor',
+}
+
+/** The most entries that a client counts in memory. Beyond that, it forgets the least recently claimed. */
+const REMEMBERED_MAX = 1_000
+
+const countsOfClient = new WeakMap<ZooKeeper, Map<string, number>>()
+
+/** One claim of an entry. */
+export interface JobAttempt {
+  /** The claims under the entry's present name, including this one. */
+  readonly count: number
+  /** Subtracts this claim. Rejects with `NO_AUTH` if the servers counted it and the client lacks the permission `admin`. */
+  readonly undo: () => Promise<void>
+}
+
+/** The number of attempts at an entry that ended without a result, for example because the job crashed its process. */
+export async function interruptionsOf(zk: ZooKeeper, queue: string, name: string, signal: AbortSignal): Promise<number> {
+  // Ignore NO_AUTH here, because the claim that follows will report it.
+  const statOf = (directory: string) =>
+    retryAcrossSessions(zk, signal, () => zk.exists(`${queue}/${directory}/${name}`)).catch((error: unknown) =>
+      isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error),
+    )
+  const stat = await statOf(layouts.ENTRIES_DIRECTORY)
+  if (stat === null || layouts.claimCountOf(stat) <= 0) return 0
+  // Check for a live claim: the counted attempt may be another consumer's running one, not an interruption.
+  const [claim, entry] = await Promise.all([statOf(layouts.CLAIMS_DIRECTORY), statOf(layouts.ENTRIES_DIRECTORY)])
+  return claim === null && entry !== null ? layouts.claimCountOf(entry) : 0
+}
+
+/** Counts a claim. `stat` is the entry's Stat after the claim. `isCounted` says whether the claim created the temporary child. */
+export function countJobAttempt(zk: ZooKeeper, path: string, stat: Stat, isCounted: boolean): JobAttempt {
+  const counts = countsOfClient.get(rootClientOf(zk)) ?? new Map<string, number>()
+  countsOfClient.set(rootClientOf(zk), counts)
+  // Building the key costs more than the rest, and most clients never count in memory.
+  const key = isCounted && counts.size === 0 ? '' : `${stat.czxid}${path}`
+  const before = counts.get(key) ?? 0
+  // An administrator's change of the ACL also raises `aversion` and so looks like an undone claim. Keep the difference from going
+  // negative.
+  const count = before + 1 + Math.max(0, layouts.claimCountOf(stat) - (isCounted ? 1 : 0))
+  if (isCounted) return { count, undo: () => rewriteAcl(zk, path, stat.aversion) }
+  counts.delete(key)
+  counts.set(key, before + 1)
+  if (counts.size > REMEMBERED_MAX) counts.delete(counts.keys().next().value ?? key)
+  return { count, undo: async () => void counts.set(key, before) }
+}
+
+async function rewriteAcl(zk: ZooKeeper, path: string, version: number): Promise<void> {
+  try {
+    await retryInSession(zk, null, async () => zk.setAcl(path, (await zk.getAcl(path)).acl, { version }))
+  } catch (error) {
+    // BAD_VERSION means that an earlier attempt succeeded and its reply was lost.
+    if (!isZooKeeperError(error, 'BAD_VERSION')) throw error
+  }
+}

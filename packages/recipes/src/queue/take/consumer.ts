@@ -1,0 +1,421 @@
+// The loop behind `process`: takes entries while a slot is free, runs the handler, and acknowledges, retries or fails each entry.
+//
+// A busy consumer sends the acknowledgements of its finished jobs, and directly behind them the claims for their slots. Servers apply a
+// session's writes in order, so each slot is free when its claim is applied, and the next handler starts only after the
+// acknowledgement's reply. A consumer that must list the queue does so ahead of both, where the listing waits for no fsync.
+
+import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { failureReasonText, type Rule, rules } from '../../argument-rules.ts'
+import { checks, loggerOf } from '../../client-internals.ts'
+import { nodeNameOf } from '../../nodes/directory.ts'
+import { handlerBackoffMs, repeatAcrossSessions } from '../../session/background-loop.ts'
+import { Cancellation, pause, unlessAborted, untilAborted } from '../../session/cancellation.ts'
+import { combineAbortSignals, isCausedByAbort } from '../../session/lease-loss-signal.ts'
+import { isClientTerminated, isQuotaOrMemoryError, isSessionExpiredError } from '../../session/retry.ts'
+import { runWithTimeLimit, TIME_LIMIT_RULE } from '../../session/time-limit.ts'
+import type { QueueListing } from '../backlog-cache.ts'
+import { settlesWithin } from '../client-wait-queue.ts'
+import { RANK_MAX } from '../entry-name.ts'
+import { mayBeAtCountQuota } from '../quota-reserve.ts'
+import { QUEUE_OPTION_HINTS } from './attempts.ts'
+import { CrashIsolation, type QueueSettings } from './crash-isolation.ts'
+import { giveBackDelayOf, isAbortBy } from './give-back-error.ts'
+import { FULL_TARGET_MS, logFieldsOf, type TakenEntry } from './taken-entry.ts'
+import type { ConsumerSlots } from './taker-states.ts'
+
+/** One attempt at a job. */
+export interface JobContext extends Pick<TakenEntry, 'id' | 'path' | 'attempt' | 'firstDueMs' | 'fencingToken'> {
+  /** Aborted when the claim is lost, and with `TIMEOUT` when the time is up. A shutdown does not abort it. */
+  readonly signal: AbortSignal
+  /**
+   * As `TakenEntry.attachPut`: the job is put exactly once, if and when this one is done. If the queue is full, this job runs again after
+   * five seconds, without an attempt. Any other refusal fails the attempt.
+   */
+  readonly attachPut: TakenEntry['attachPut']
+  /** As `attachPut`, for operations as `zk.multi` takes them. */
+  readonly attach: TakenEntry['attach']
+}
+
+/** Does a job. The job is done if the handler returns before its signal is aborted, and has failed if it throws. */
+export type JobHandler<T> = (job: T, context: JobContext) => unknown
+
+/** Options of `process`. */
+export interface ProcessOptions {
+  /**
+   * How many jobs run at once. 1 by default.
+   *
+   * A crash costs every running job of the process an attempt, so several crashing jobs can move a healthy job to `failed`. To
+   * isolate such jobs, run them in processes with one consumer and a `concurrency` of 1, or each in a child process.
+   *
+   * With an `attemptsMax` of 2 or more, these rules limit the harm. They apply to a job that was *interrupted*: an attempt had no
+   * result, as after a crash or a `release`.
+   *
+   * - It runs concurrently with other jobs, but not concurrently with a last attempt of this call.
+   * - After its second interruption, the client runs only one such job at a time, and one more for each that has succeeded in its session.
+   * - On its last attempt, it does not run concurrently with another interrupted job of the client.
+   *
+   * Without `timeoutMs`, no job keeps others waiting beyond its first five minutes.
+   */
+  readonly concurrency?: number
+  /**
+   * The milliseconds before the next attempt, or a function that returns them. If it returns null, the job moves to `failed` at
+   * once. By default the delay doubles from a second up to a minute, and jitter shortens it by up to half.
+   */
+  readonly backoff?: number | ((attempt: number, error: unknown) => number | null)
+  /**
+   * The time limit of an attempt. None by default. If the event loop is blocked at the limit, the signal is aborted up to a second
+   * after the block. A handler that still runs 2 s after that abort is abandoned: it no longer counts toward `concurrency` or
+   * delays a shutdown, and may overlap with the next attempt.
+   */
+  readonly timeoutMs?: number
+  /**
+   * Shuts the consumer down, which waits for the running jobs. A job keeps its attempt if it has not started, if its handler throws
+   * `GiveBackError`, or if it fails with this signal's reason or an `AbortError`, as `fetch(url, { signal: shutdown })` does.
+   */
+  readonly signal?: AbortSignal
+}
+
+/**
+ * The state of a claimed job.
+ *
+ *   running --+-- leaving: a first attempt has succeeded, and claims for its slot may follow its acknowledgement
+ *             +-- finishing: it keeps its slot until the reply, because its attached writes may fail, or `CrashIsolation` defer other jobs
+ *             +-- returning --- held: it could not be moved, so it keeps its claim for its delay, but frees its slot
+ */
+type JobState = 'running' | 'leaving' | 'finishing' | 'returning' | 'held'
+
+interface Slot {
+  readonly entry: TakenEntry
+  state: JobState
+}
+
+/** The queue operations and settings that a consumer uses. */
+interface Source<T> extends QueueSettings {
+  /** Sends a listing of the queue before it returns. Null if `take` would not begin with one. */
+  list(signal: AbortSignal): Promise<QueueListing> | null
+  /** Waits for entries and claims them. Returns none if crash isolation requires running jobs to finish first. */
+  take(slots: ConsumerSlots, signal: AbortSignal, listing: Promise<QueueListing> | null): Promise<readonly TakenEntry[]>
+  /** Releases an entry without counting the attempt. Never rejects. */
+  giveBack(entry: TakenEntry): Promise<void>
+  /** Releases an entry, and skips it for `delayMs`. */
+  passOver(entry: TakenEntry, delayMs: number, isCounted: boolean): Promise<void>
+  /** Resolves when the queue has a `runningMax`. */
+  untilMaximumIsSet(signal: AbortSignal): Promise<void>
+  decode(data: Uint8Array): T
+}
+
+/** How often a consumer polls the queue while crash isolation keeps it waiting. */
+const RECHECK_MS = 500
+/** Handlers that keep the event loop busy for longer than this start one by one, so that pings and acknowledgements get out. */
+const BLOCKING_MS = 100
+
+const DELAY = rules.duration(
+  rules.number('a number of milliseconds, or a function such as (attempt) => 1000 * attempt', 0, RANK_MAX),
+)
+const isDelay = (value: unknown): value is number => checks.inspected(() => DELAY.check(value, () => undefined) === value, false)
+
+export const CONSUMER_OPTIONS_RULE: Rule = checks.endlessOptions<ProcessOptions>(
+  {
+    concurrency: rules.numeric(rules.integer(1)),
+    backoff: { check: (value, warn) => (typeof value === 'function' ? value : DELAY.check(value, warn)) },
+    timeoutMs: TIME_LIMIT_RULE,
+    signal: checks.signal,
+  },
+  QUEUE_OPTION_HINTS,
+)
+
+/** `signal` is an own property, because programs may spread the context. */
+function contextOf(entry: TakenEntry, signalOf: () => AbortSignal): JobContext {
+  const { id, path, attempt, firstDueMs, fencingToken } = entry
+  return {
+    id,
+    path,
+    attempt,
+    firstDueMs,
+    fencingToken,
+    attachPut: (queue, ...put) => entry.attachPut(queue, ...put),
+    attach: (...operations) => entry.attach(...operations),
+    get signal() {
+      return signalOf()
+    },
+  }
+}
+
+/** One call of `process`. */
+export class Consumer<T> implements ConsumerSlots {
+  /** Limits the harm of crashing jobs. Null if attempts are unlimited, or if no job runs twice. */
+  readonly isolation: CrashIsolation | null
+  readonly #zk: ZooKeeper
+  readonly #source: Source<T>
+  readonly #handler: JobHandler<T>
+  readonly #options: ProcessOptions
+  /** Aborted when the consumer stops taking entries. */
+  readonly #stop = new AbortController()
+  readonly #slots = new Set<Slot>()
+  /** The number of `#slots` in each state. */
+  readonly #counts: Record<JobState, number> = { running: 0, leaving: 0, finishing: 0, returning: 0, held: 0 }
+  /** The listing that a finished job has sent ahead of its acknowledgement, for the loop's next claims. */
+  #listing: Promise<QueueListing> | null = null
+  #onFreeSlot: () => void = () => {}
+  #fatal: unknown = null
+  /** The maximum number of jobs to start at once. It doubles as long as the handlers do not block the event loop. */
+  #startsMax = 1
+  /** When the last of the running handlers ended. */
+  #idleSinceMs = 0
+
+  constructor(zk: ZooKeeper, source: Source<T>, handler: JobHandler<T>, options: ProcessOptions) {
+    this.#zk = zk
+    this.#source = source
+    this.#handler = handler
+    this.#options = options
+    const isolates = Number.isFinite(source.attemptsMax) && source.attemptsMax > 1
+    this.isolation = isolates ? new CrashIsolation(zk, source, Number.isFinite(options.timeoutMs)) : null
+  }
+
+  get free(): number {
+    // Report at least one slot, because a program may lower `concurrency` while the consumer waits for an entry.
+    return Math.max(1, Math.min(this.#startsMax, this.#freeSlots + this.#counts.leaving))
+  }
+
+  get #freeSlots(): number {
+    return (this.#options.concurrency ?? 1) - this.#slots.size + this.#counts.held
+  }
+
+  untilFree(signal: AbortSignal): Promise<void> | null {
+    if (this.#freeSlots + this.#counts.leaving > 0) return null
+    return unlessAborted(signal, this.#untilJobEnds()).then(() => this.untilFree(signal) ?? undefined)
+  }
+
+  async run(): Promise<void> {
+    using shutdown = new Cancellation(this.#zk, `processing ${this.#source.path}`, this.#options)
+    using stopping = combineAbortSignals(shutdown.signal, this.#stop.signal)
+    const freeLostSlots = (): void => {
+      for (const slot of this.#slots) this.#freeIfSessionMayBeOver(slot)
+    }
+    const stops = [this.#zk.on('state', freeLostSlots), this.#zk.on('suspect', freeLostSlots)]
+    try {
+      await repeatAcrossSessions(this.#zk, stopping.signal, () => this.#startNext(stopping.signal))
+    } finally {
+      this.#stop.abort()
+      while (this.#slots.size > 0) await this.#untilJobEnds()
+      for (const stop of stops) stop()
+    }
+    if (this.#fatal !== null) throw this.#fatal
+  }
+
+  async #startNext(signal: AbortSignal): Promise<boolean> {
+    try {
+      await this.untilFree(signal)
+      const entries = await this.#source.take(this, signal, this.#listing).finally(() => (this.#listing = null))
+      if (entries.length > 0) await this.#start(entries, signal)
+      else
+        await settlesWithin(
+          this.#zk,
+          RECHECK_MS,
+          [this.#untilJobEnds(), this.isolation?.untilTurn() ?? this.#untilJobEnds()],
+          signal,
+        )
+    } finally {
+      this.isolation?.stopWaiting()
+      this.isolation?.withdraw()
+    }
+    return true
+  }
+
+  async #start(entries: readonly TakenEntry[], signal: AbortSignal): Promise<void> {
+    const { clock, timers } = this.#zk.runtime
+    const beganMs = clock.monotonicMs()
+    let turnMs = beganMs
+    for (const entry of entries) {
+      while (this.#freeSlots <= 0 && this.#counts.leaving > 0) await this.#untilJobEnds()
+      if (clock.monotonicMs() - turnMs > BLOCKING_MS) turnMs = await pause(this.#zk, 1, null).then(() => clock.monotonicMs())
+      void this.#runInSlot({ entry, state: 'running' }, signal)
+    }
+    // Measure the blocking time in a timer, to include handlers that block only after an `await`. Leave out the time after the last handler:
+    // on an overloaded machine every timer is late, and smaller batches would add to the load.
+    if ((this.#options.concurrency ?? 1) > 1) {
+      timers.after(0, () => {
+        const endMs = this.#counts.running > 0 ? clock.monotonicMs() : this.#idleSinceMs
+        this.#startsMax = endMs - beganMs > BLOCKING_MS ? 1 : Math.max(this.#startsMax, 2 * entries.length)
+      })
+    }
+  }
+
+  #untilJobEnds(): Promise<void> {
+    return new Promise((resolve) => (this.#onFreeSlot = resolve))
+  }
+
+  /** Never rejects. */
+  async #runInSlot(slot: Slot, signal: AbortSignal): Promise<void> {
+    const { entry } = slot
+    this.#slots.add(slot)
+    this.#counts.running += 1
+    const work = signal.aborted || entry.isOver ? this.#return(slot, this.#source.giveBack(entry)) : this.#work(slot, signal)
+    this.isolation?.start(entry)
+    try {
+      await work
+    } catch (error) {
+      if (this.#slots.has(slot)) this.#stopAfter(error)
+    }
+    this.#free(slot)
+  }
+
+  #setState(slot: Slot, state: JobState): void {
+    if (!this.#slots.has(slot)) return
+    this.#leaveState(slot)
+    this.#counts[state] += 1
+    slot.state = state
+  }
+
+  #leaveState({ state }: Slot): void {
+    if (--this.#counts[state] === 0 && state === 'running') this.#idleSinceMs = this.#zk.runtime.clock.monotonicMs()
+  }
+
+  #free(slot: Slot): void {
+    if (!this.#slots.delete(slot)) return
+    this.#leaveState(slot)
+    this.isolation?.end(slot.entry, slot.state === 'finishing')
+    this.#onFreeSlot()
+  }
+
+  /** A job that waits only for the servers gives up its slot with its session, so that a shutdown cannot hang. Its requests continue. */
+  #freeIfSessionMayBeOver(slot: Slot): void {
+    if (slot.state === 'running' || slot.state === 'held') return
+    const zk = this.#zk
+    if (zk.isSuspect || zk.sessionId !== slot.entry.sessionId || isClientTerminated(zk)) this.#free(slot)
+  }
+
+  /** Records that `work` puts a job back. */
+  async #return(slot: Slot, work: Promise<void>): Promise<void> {
+    this.#setState(slot, 'returning')
+    // Let the caller start the job's isolation first, which freeing the slot ends.
+    void Promise.resolve().then(() => this.#freeIfSessionMayBeOver(slot))
+    await work
+  }
+
+  #stopAfter(error: unknown): void {
+    if (!isZooKeeperError(error, 'CLOSED')) this.#fatal ??= error
+    this.#stop.abort()
+  }
+
+  async #work(slot: Slot, signal: AbortSignal): Promise<void> {
+    const { entry } = slot
+    let job: T
+    try {
+      job = this.#source.decode(entry.data)
+    } catch (error) {
+      const message = `the job ${entry.path} cannot be decoded, and moves to ${this.#source.path}/failed`
+      loggerOf(this.#zk).error(message, logFieldsOf(entry.path, error))
+      return this.#retry(slot, `the job cannot be decoded: ${failureReasonText(error)}`, null)
+    }
+    try {
+      await runWithTimeLimit(this.#zk, entry, this.#options.timeoutMs, (signalOf) =>
+        this.#handler(job, contextOf(entry, signalOf)),
+      )
+    } catch (error) {
+      return this.#afterFailure(slot, error)
+    }
+    const isFirst = entry.attempt === 1 && entry.attached === null
+    // Await nothing before the acknowledgement is sent: the program may be about to close the client.
+    if (isFirst && this.#freeSlots === 0 && this.#counts.leaving + this.#counts.finishing === 0)
+      this.#listing ??= this.#source.list(signal)
+    const acknowledging = entry.finish()
+    this.#setState(slot, isFirst ? 'leaving' : 'finishing')
+    if (isFirst || this.#freeSlots <= 0) this.#onFreeSlot()
+    this.#freeIfSessionMayBeOver(slot)
+    try {
+      await acknowledging
+    } catch (error) {
+      const refusal = entry.attached?.refusal
+      if (refusal === 'other') return await this.#afterFailure(slot, error)
+      if (refusal !== 'full') return await this.#afterRefusedAcknowledgement(entry, error)
+      const message = `the job ${entry.path} is done, but a queue has no room for its put, so it runs again`
+      checks.warnOfIncident(this.#zk, 'full queue', message, logFieldsOf(entry.path, error))
+      await this.#return(slot, this.#putBack(slot, entry.postpone(FULL_TARGET_MS), FULL_TARGET_MS, false))
+    }
+  }
+
+  #afterFailure(slot: Slot, error: unknown): Promise<void> {
+    const { entry } = slot
+    const { path, attempt, signal } = entry
+    const report = (next: string): void =>
+      loggerOf(this.#zk).error(
+        `attempt ${attempt} at a job of ${this.#source.path} failed: ${nodeNameOf(path)} ${next}`,
+        logFieldsOf(path, error),
+      )
+    if (signal.aborted) {
+      if (!isCausedByAbort(error, signal)) report('has lost its claim, and returns to the queue unless it was cancelled')
+      return entry.release()
+    }
+    const wishedMs = giveBackDelayOf(error)
+    if (wishedMs !== null && wishedMs > 0)
+      return this.#return(slot, this.#putBack(slot, entry.postpone(wishedMs), wishedMs, false))
+    const isShuttingDown = this.#options.signal?.aborted === true || this.#stop.signal.aborted
+    if ((isShuttingDown && wishedMs === 0) || isAbortBy(error, this.#options.signal))
+      return this.#return(slot, this.#source.giveBack(entry))
+    const { delayMs, reportFault } = this.#backoff(entry, error)
+    const isLast = delayMs === null || attempt >= this.#source.attemptsMax
+    report(isLast ? `moves to ${this.#source.path}/failed` : `runs again in ${Math.ceil(delayMs)} ms`)
+    reportFault?.()
+    return this.#retry(slot, error, delayMs)
+  }
+
+  /** Unless the claim was lost, the consumer stops, because it would otherwise repeat the same jobs forever. */
+  async #afterRefusedAcknowledgement(entry: TakenEntry, error: unknown): Promise<void> {
+    await using _ = entry
+    if (!isSessionExpiredError(error)) throw error
+    const message = `the job ${entry.path} is done, but its claim was lost, so it may run again unless it was cancelled`
+    checks.warnOfIncident(this.#zk, 'lost claim', message, logFieldsOf(entry.path))
+  }
+
+  #backoff({ attempt, path }: TakenEntry, cause: unknown): { delayMs: number | null; reportFault?: () => void } {
+    const { backoff = handlerBackoffMs(this.#zk, attempt) } = this.#options
+    try {
+      const delayMs = typeof backoff === 'function' ? backoff(attempt, cause) : backoff
+      if (delayMs === null || isDelay(delayMs)) return { delayMs }
+      if (rules.isPromise(delayMs)) Promise.resolve(delayMs).catch(() => undefined)
+      throw new ZooKeeperError('BAD_ARGUMENTS', `its result ${rules.mustBe('a number of milliseconds or null', delayMs).message}`)
+    } catch (error) {
+      const message = `the function backoff failed for the job ${path}, so the default delay applies`
+      return {
+        delayMs: handlerBackoffMs(this.#zk, attempt),
+        reportFault: () => loggerOf(this.#zk).error(message, logFieldsOf(path, error)),
+      }
+    }
+  }
+
+  /** Schedules the next attempt. Without a delay, moves the job to `failed`. */
+  #retry(slot: Slot, cause: unknown, delayMs: number | null): Promise<void> {
+    const reason = failureReasonText(cause)
+    const moving = delayMs === null ? slot.entry.fail({ reason }) : slot.entry.retry({ delayMs, reason })
+    return this.#return(slot, this.#putBack(slot, moving, delayMs ?? 0, true))
+  }
+
+  /** Waits for an entry's move. If a quota, an ACL or its size prevents that, delays the entry by keeping its claim. */
+  async #putBack(slot: Slot, moving: Promise<void>, delayMs: number, isCounted: boolean): Promise<void> {
+    const { entry } = slot
+    try {
+      await moving
+    } catch (error) {
+      if (isSessionExpiredError(error) || isZooKeeperError(error, 'CLOSED')) return entry.release()
+      loggerOf(this.#zk).error(
+        `the job ${entry.path} could not be moved after attempt ${entry.attempt}, so this consumer holds or skips it for a while`,
+        logFieldsOf(entry.path, error),
+      )
+      const pauseMs = Math.max(delayMs, handlerBackoffMs(this.#zk, entry.attempt))
+      // Near a count quota, release the claim instead of holding it, because other jobs need the quota that its node uses.
+      if (isQuotaOrMemoryError(error) && (await mayBeAtCountQuota(this.#zk, this.#source.path)))
+        return this.#source.passOver(entry, pauseMs, isCounted)
+      this.#setState(slot, 'held')
+      this.isolation?.end(entry, false)
+      this.#onFreeSlot()
+      using delay = new Cancellation(this.#zk, 'holding a job', { signal: this.#stop.signal, deadlineMs: pauseMs })
+      using holding = combineAbortSignals(delay.signal, entry.signal)
+      const endMs = this.#zk.runtime.clock.monotonicMs() + pauseMs
+      // Held claims would fill a maximum of running jobs, and so stop the queue.
+      await this.#source.untilMaximumIsSet(holding.signal).catch(() => untilAborted(holding.signal))
+      const restMs = holding.signal.aborted ? 0 : endMs - this.#zk.runtime.clock.monotonicMs()
+      await this.#return(slot, this.#source.passOver(entry, restMs, isCounted || entry.isOver))
+    }
+  }
+}

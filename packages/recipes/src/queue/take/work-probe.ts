@@ -1,0 +1,118 @@
+// Tells a consumer that waits behind others whether they leave an entry unclaimed.
+//
+// It polls a queue that has entries or is in use, because a watch would wake every waiter for every job. It watches a queue that stays
+// empty, and goes back to polling at the first event. While a limit is reached, the entries do not matter, so it sends no requests.
+
+import { type checks, layouts, queues } from '../../client-internals.ts'
+import { recheckIntervalMs } from '../../session/background-loop.ts'
+import { retryInSession } from '../../session/retry.ts'
+import { type QueueListing, readListing, retainQueueView, watchBacklog } from '../backlog-cache.ts'
+import { settlesWithin, type Waiter, type WorkProbe } from '../client-wait-queue.ts'
+import type { TakenQueue } from './named-claims.ts'
+
+/** By their terms. Many concurrent calls share a listing, and each would otherwise step over the jobs of all others. */
+const choicesOfListing = new WeakMap<QueueListing, Map<string, checks.queues.Choice>>()
+
+/** The jobs that a worker with these terms would claim if the pause and the limits allowed it, and maybe some of the next. */
+export function chooseFromListing(
+  queue: TakenQueue,
+  listing: QueueListing,
+  terms: checks.queues.WorkerTerms,
+  interruptionsOf: checks.queues.KnownQueue['interruptionsOf'] = () => 0,
+): checks.queues.Choice {
+  const [[index, claims], all, nowMs] = [listing, Number.POSITIVE_INFINITY, queue.zk.runtime.clock.nowMs()]
+  queue.terms.backlogSize = index.size
+  queue.terms.keepPassedOver((name) => index.get(name) !== undefined)
+  const choose = (count: number): checks.queues.Choice => {
+    index.setClaims(claims ?? [])
+    index.advance(nowMs, all)
+    return queues.chooseJobs({ index, interruptionsOf, scanMax: all }, { count: all }, { ...terms, count, nowMs })
+  }
+  // A choice with risks also depends on the interruptions that its caller knows.
+  if (terms.attemptsMax > 0) return choose(terms.count)
+  const choices = choicesOfListing.getOrInsertComputed(listing, () => new Map())
+  // Calls that want similar numbers share a choice, too.
+  const count = 2 ** Math.ceil(Math.log2(terms.count))
+  return choices.getOrInsertComputed(JSON.stringify({ ...terms, count, nowMs: 0 }), () => choose(count))
+}
+
+export class EntryProbe implements WorkProbe {
+  readonly #queue: TakenQueue
+  readonly #waiter: Waiter
+  readonly #signal: AbortSignal
+  readonly #entries: string
+  /** The number of entries minus claims at the last listing, counted over the existing nodes and over all nodes ever created. */
+  #balances = ''
+  /** Until when no entry is due, unless the balances change. */
+  #dueMs = 0
+  /** The `cversion` of the entries' directory at the last poll. */
+  #cversion: number | null = null
+  /** Whether the last poll found the queue empty, and unchanged since the poll before. */
+  #isQuiet = false
+  /** If the limits admitted no claim when last asked: until when, on the monotonic clock. A change sets the time to 0. */
+  #refusal: { untilMs: number } | null = null
+
+  constructor(queue: TakenQueue, waiter: Waiter, signal: AbortSignal) {
+    this.#queue = queue
+    this.#waiter = waiter
+    this.#signal = signal
+    this.#entries = `${queue.path}/${layouts.ENTRIES_DIRECTORY}`
+  }
+
+  /** Reports no work on an error, so that a temporarily revoked permission fails only the consumer at the head of the wait queue. */
+  hasWork(): Promise<boolean> {
+    this.#isQuiet = false
+    return this.#poll().catch(() => false)
+  }
+
+  async untilWorkIsPossible(left: Promise<void>): Promise<boolean> {
+    const { zk } = this.#queue
+    while (this.#isQuiet) {
+      const entries = await watchBacklog(zk, this.#entries, this.#signal).catch(() => null)
+      if (entries?.value.size !== 0) return false
+      // Read again from time to time, because servers drop the event while an ACL hides the directory.
+      if (await settlesWithin(zk, recheckIntervalMs(zk), [left, entries.changed], this.#signal)) return true
+    }
+    return false
+  }
+
+  /** Lists the queue only if an entry is due, or a balance has changed. A job that is put, claimed and finished changes neither balance. */
+  async #poll(): Promise<boolean> {
+    const [{ zk, path, terms }, signal] = [this.#queue, this.#signal]
+    if (this.#refusal !== null && (zk.runtime.clock.monotonicMs() < this.#refusal.untilMs || (await this.#isAtLimit()))) {
+      retainQueueView(zk, this.#entries)
+      return false
+    }
+    const statOf = async (directory: string) =>
+      (await retryInSession(zk, signal, () => zk.exists(directory))) ?? { numChildren: 0, cversion: 0 }
+    const entries = await statOf(this.#entries)
+    this.#isQuiet = entries.numChildren === 0 && entries.cversion === (this.#cversion ?? entries.cversion)
+    this.#cversion = entries.cversion
+    if (entries.numChildren === 0) {
+      this.#dueMs = 0
+      return false
+    }
+    retainQueueView(zk, this.#entries)
+    const taken = await statOf(`${path}/${layouts.CLAIMS_DIRECTORY}`)
+    const unclaimedCount = entries.numChildren - taken.numChildren
+    const balances = `${unclaimedCount} ${entries.cversion - taken.cversion}`
+    if (zk.runtime.clock.nowMs() < this.#dueMs && balances === this.#balances) return false
+    const [backlog, claims] = await readListing(zk, path, signal)
+    const { jobs, nextMs } = chooseFromListing(this.#queue, [backlog, claims], terms.of(1, null))
+    this.#balances = balances
+    // Cache the due time only if the listing agrees with the Stats' child counts: an entry may have been claimed between the reads.
+    this.#dueMs =
+      jobs.length === 0 && backlog.size - (claims?.length ?? 0) === unclaimedCount ? Math.min(nextMs, terms.nextMs) : 0
+    return jobs.length > 0 && !(await this.#isAtLimit())
+  }
+
+  async #isAtLimit(): Promise<boolean> {
+    const { zk, limits } = this.#queue
+    this.#refusal = null
+    const admission = await limits.admit(this.#signal, this.#waiter)
+    if (admission?.count !== 0) return false
+    const refusal = (this.#refusal = { untilMs: zk.runtime.clock.monotonicMs() + admission.waitMs })
+    void admission.changed.then(() => (refusal.untilMs = 0))
+    return true
+  }
+}

@@ -1,0 +1,140 @@
+// Answers the read of the queue extension: see the protocol's `queue-extension.ts`.
+
+import { type DataTree, NodeField } from '@tskeeper/core'
+import { LIMITS_NODE, parseClaimText } from '@tskeeper/protocol/layouts'
+import {
+  answerQuery,
+  BATCH_MAX,
+  chooseJobs,
+  JobIndex,
+  type JobQueries,
+  type JobQuery,
+  type Look,
+  type Outlook,
+  parseQueueRead,
+  QUEUE_BYTES_MAX,
+  type QueueReply,
+  showsClaims,
+} from '@tskeeper/protocol/queues'
+import { type ByteReader, type ByteWriter, ErrorCode, utf8Read } from '@tskeeper/protocol/server'
+import type { ClientConnection } from '../connections/listener/client-connection.ts'
+import type { QueueIndexes } from './queue-indexes.ts'
+import { claimsPathOf, isEntriesPath, SCAN_MAX, type ServedQueue } from './served-queue.ts'
+
+const NO_STAT = new Uint8Array(NodeField.STAT_BYTES)
+const NO_JOBS = new JobIndex()
+const NO_OUTLOOK: Outlook = { jobs: [], deferred: [], held: [], size: 0, hasClaimsDirectory: true, hasInvalidLimits: false }
+/** A claim's bytes in a reply, besides its name and data. */
+const CLAIM_BYTES = 16 + NodeField.STAT_BYTES
+
+/** The longest path of a missing directory for which a worker may wait. */
+const MISSING_PATH_LENGTH_MAX = 1024
+
+/** The claims of one transaction, and their entries. */
+interface Held {
+  readonly czxid: number
+  readonly names: string[]
+  readonly entries: number[]
+}
+
+const NOTHING_HELD: Held = { czxid: 0, names: [], entries: [] }
+
+/** `input` is behind the marker. Appends the body of the reply, and returns its error code. */
+export function answerQueueRead(
+  queues: QueueIndexes,
+  connection: ClientConnection,
+  entries: string,
+  input: ByteReader,
+  out: ByteWriter,
+): number {
+  const { tree } = queues.database
+  const bytesMax = Math.min(input.readInt(), QUEUE_BYTES_MAX)
+  const read = parseQueueRead(input.readString() ?? '')
+  if (read === null || !isEntriesPath(entries)) return ErrorCode.BAD_ARGUMENTS
+  const isHidden = (node: number): boolean => node !== 0 && !connection.mayRead(tree.nodes.getInt(node, NodeField.ACL_ID))
+  const directory = tree.findPath(entries)
+  const claims = showsClaims(read.kind) ? tree.findPath(claimsPathOf(entries)) : 0
+  if (isHidden(directory) || isHidden(claims)) return ErrorCode.NO_AUTH
+  // Only a worker that waits needs anything kept for a missing directory.
+  const waits = read.kind === 'look' && read.waits
+  const mayKeep = (): boolean => entries.length <= MISSING_PATH_LENGTH_MAX && !isHidden(nearestAncestor(tree, entries))
+  const queue = directory === 0 && !waits ? null : directory !== 0 || mayKeep() ? queues.open(entries) : 'refused'
+  let reply: QueueReply<unknown>
+  let held: Held = NOTHING_HELD
+  if (typeof queue === 'string') reply = queue
+  else if (read.kind === 'page' && queue !== null) reply = { answer: page(queue, read, queues.database.lastZxid, bytesMax) }
+  else if (read.kind !== 'look') reply = { answer: answerQuery(queue?.index ?? NO_JOBS, read, SCAN_MAX, bytesMax) }
+  else if (queue === null) reply = { answer: NO_OUTLOOK }
+  else {
+    const own = read.mark === null ? [] : newestClaims(queue, connection, claims, read.mark)
+    held = entriesOf(queue, own, isHidden, bytesMax)
+    const outlook = look(queues, queue, connection, { ...read, waits: read.waits && own.length === 0 })
+    reply = { answer: { ...outlook, held: held.names, hasClaimsDirectory: claims !== 0 } satisfies Outlook }
+  }
+  out.writeBytes(NO_STAT)
+  out.writeString(JSON.stringify(reply))
+  if (held.entries.length > 0) out.writeNumber(held.czxid)
+  for (const entry of held.entries) {
+    tree.nodes.writeData(entry, out)
+    tree.nodes.writeStat(entry, out)
+  }
+  return ErrorCode.OK
+}
+
+function nearestAncestor(tree: DataTree, path: string): number {
+  const parent = path.slice(0, Math.max(1, path.lastIndexOf('/')))
+  return tree.findPath(parent) || nearestAncestor(tree, parent)
+}
+
+/** Stops at the first entry that does not fit or may not be read. The client reads the rest in the ordinary way, with the right errors. */
+function entriesOf(queue: ServedQueue, claims: readonly number[], isHidden: (node: number) => boolean, bytesMax: number): Held {
+  const { nodes } = queue.tree
+  const held: Held = { czxid: claims[0] === undefined ? 0 : nodes.getNumber(claims[0], NodeField.CZXID), names: [], entries: [] }
+  let bytes = 0
+  for (const claim of claims) {
+    const name = queue.nameOf('claims', claim)
+    const entry = queue.find(queue, 'entries', name)
+    if (entry === 0 || isHidden(entry) || isHidden(claim)) break
+    if ((bytes += CLAIM_BYTES + name.length + nodes.getInt(entry, NodeField.DATA_LENGTH)) > bytesMax) break
+    held.names.push(name)
+    held.entries.push(entry)
+  }
+  return held
+}
+
+/** Only the tree knows when an entry was created. */
+function page(queue: ServedQueue, query: JobQuery<'page'>, lastZxid: number, bytesMax: number): JobQueries['page']['answer'] {
+  const { names, next } = answerQuery(queue.index, query, SCAN_MAX, bytesMax) as JobQueries['page']['answer']
+  const zxid = query.zxid ?? lastZxid
+  const isOld = (name: string): boolean => queue.tree.nodes.getNumber(queue.find(queue, 'entries', name), NodeField.CZXID) <= zxid
+  return { names: names.filter(isOld), next, zxid }
+}
+
+function look(
+  queues: QueueIndexes,
+  queue: ServedQueue,
+  connection: ClientConnection,
+  read: Look,
+): Omit<Outlook, 'held' | 'hasClaimsDirectory'> {
+  const line = queues.lineOf(queue, read.terms.isRankTime, connection)
+  const { jobs, deferred } = chooseJobs(queue.known(queue), line.room(), { ...read.terms, accepted: null })
+  line.noteLook(connection, read.waits && jobs.length + deferred.length === 0 ? read.terms : null)
+  const hasInvalidLimits = queue.find(queue, 'queue', LIMITS_NODE) !== 0 && queue.settings(queue, 0).limits === null
+  return { jobs, deferred, size: queue.index.size, hasInvalidLimits }
+}
+
+/** The claims with this mark that the session's last transaction has made, in their order. A look directly follows its claim. */
+function newestClaims({ tree }: ServedQueue, { session }: ClientConnection, directory: number, mark: string): number[] {
+  const { nodes } = tree
+  const owned = tree.ephemerals.numbersOf(session?.id ?? 0n)
+  const found: number[] = []
+  for (let at = owned.length - 1; at >= Math.max(0, owned.length - SCAN_MAX) && found.length < BATCH_MAX; at--) {
+    const node = owned[at] as number
+    if (node === 0) continue
+    if (nodes.getInt(node, NodeField.PARENT) !== directory) break
+    if (nodes.getNumber(node, NodeField.CZXID) !== nodes.getNumber(found[0] ?? node, NodeField.CZXID)) break
+    found.push(node)
+  }
+  const data = (found[0] !== undefined && tree.data(found[0])) || NO_STAT
+  return parseClaimText(utf8Read(data, 0, Math.min(data.length, mark.length + 1))).mark === mark ? found.reverse() : []
+}

@@ -1,0 +1,8 @@
+import { internalChecks, type ZooKeeper } from '@tskeeper/client'
+
+/** Makes a client, and its later views from `at`, see servers without the extension for queues, such as Apache's. */
+export function withQueueFallback<Client extends ZooKeeper>(zk: Client): Client {
+  const at = zk.at.bind(zk)
+  internalChecks.hooksOf(zk).readQueue = async () => null
+  return Object.assign(zk, { at: (path: string) => withQueueFallback(at(path)) })
+}
