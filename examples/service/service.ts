@@ -160,8 +160,11 @@ export class Service {
     try {
       await this.#work.send(mail, settings, context)
     } catch (error) {
+      // A full quota may refuse the pause, which must not cost the mail an attempt.
       if (error instanceof GiveBackError && error.delayMs !== null)
-        await this.#mails.pause({ durationMs: error.delayMs, signal: context.signal })
+        await this.#mails
+          .pause({ durationMs: error.delayMs, signal: context.signal })
+          .catch((refusal: unknown) => this.#options.logger.warn('the queue is not paused', { error: refusal }))
       throw error
     }
     // This commits with the mail's acknowledgement. After a crash in between, a plain `put` would archive the mail twice.

@@ -129,7 +129,9 @@ export async function runQueue(args: readonly string[], environment: Environment
       return 0
     }
     if (queue === null || (isParent && !(await mayChangeSetting(client, queue, below, values, limits))))
-      throw new CommandError(`${below === null ? '' : noQueueText(path, below)}Nothing was changed. Name one of these queues`)
+      throw new CommandError(
+        `${below === null ? '' : noQueueText(path, below)}Nothing was changed. Name one of these queues${queue === null ? '' : `. If ${shownText(path)} is an empty queue itself, create ${shownText(path)}/${ENTRIES_DIRECTORY} first`}`,
+      )
     if (values.pause || values.resume) return await pauseOrResume(client, queue, below === null, durationMs, values, environment)
     if (limits !== null) return await setLimits(client, queue, below === null, limits, values, environment)
     if (below !== null && !isMissing) environment.error(noQueueText(path, below))

@@ -22,6 +22,8 @@ import type { JobQuery } from './job-queries.ts'
 
 export const QUEUE_MARKER = -505
 export const CLAIM_REQUEST_NAME = '_tskeeper_claim'
+/** The most markers in one multi, each of which may need an index. The leader leaves a multi with more as it is. */
+export const MARKERS_MAX = 16
 /** The most jobs that one request claims, and the most ids or keys that one looks up. */
 export const BATCH_MAX = 64
 /** The most items in a list of `WorkerTerms`. */

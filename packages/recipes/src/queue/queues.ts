@@ -302,7 +302,7 @@ abstract class Queue<T> implements TakeSide {
    * With `durationMs`, the pause ends by itself, by the servers' clock. It never shortens a longer one, or ends one without a duration.
    * kazoo ignores both kinds, and workers of release 0.10.0 a timed one. The call refuses a path that is no queue, but a parent of queues.
    *
-   * A pause is a node, so it needs the permission `create` on `<path>`, and extending a timed one also `delete` and `read`. The node gets
+   * A pause is a node, so it needs the permission `create` on `<path>`, and a timed one also `delete` and `read`. The node gets
    * the option `acl`, or else the ACL of `<path>` or its nearest ancestor. If this client cannot copy that ACL, the node is read-only for
    * everyone. Our leader pauses consumers that may not read it, too. In the fallback, they notice `resume` within a third of the session
    * timeout, and reject with `NO_AUTH` during a timed pause.

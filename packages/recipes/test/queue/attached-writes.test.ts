@@ -247,3 +247,22 @@ test('an attached operation that deletes what a later put needs fails the attemp
   })
   expect([(await one.jobCounts()).failed, await two.size()]).toEqual([1, 0])
 })
+
+test.each([8, 40])('a keyed fan-out into %i queues takes a few tries, if they are new and after an expiry', async (width) => {
+  await using world = await World.start()
+  const zk = await world.client({ ...QUIET, renewSession: true })
+  const [one] = stages(zk)
+  const targets = Array.from({ length: width }, (_, at) => new FifoQueue(zk, `/tenants/${at}`, TEXT))
+  const multi = vi.spyOn(zk, 'multi')
+  for (const deduplicationKey of ['first', 'second']) {
+    await one.put('doc')
+    const entry = await one.take()
+    for (const target of targets) entry.attachPut(target, 'part', { deduplicationKey })
+    await entry.acknowledge()
+    const tryCount = multi.mock.calls.filter(([operations]) => operations.some(({ path }) => path === entry.path)).length
+    // A leader without the extension refuses each marker once.
+    expect(tryCount).toBeLessThanOrEqual(width > 16 ? 2 : 2 + width)
+    await world.expire(zk)
+  }
+  expect(await Promise.all(targets.map((target) => target.size()))).toEqual(targets.map(() => 2))
+})

@@ -12,6 +12,7 @@ import {
   encodeRateLog,
   endsWithQueueMarker,
   JobIndex,
+  MARKERS_MAX,
   parseClaimRequest,
   QUEUE_BYTES_MAX,
   QUEUE_MARKER,
@@ -43,8 +44,6 @@ const CLAIM_BYTES = 160
 /** A transaction can exceed a count quota. So it uses only a share of the rest, and leaves the reserve that draining needs. */
 const QUOTA_SHARES = 16
 const QUOTA_RESERVE = 8
-/** The most queues in one multi, each of which may need an index. */
-const QUEUES_MAX = 16
 const NO_DATA = new Uint8Array(0)
 
 /** What has been prepared for a queue, and may not be applied yet. */
@@ -105,7 +104,7 @@ export class QueueRewriter {
     }
     input.position = begin
     const markers = parts.filter(({ op, request }) => op === Op.check && request.version === QUEUE_MARKER)
-    if (markers.length === 0 || markers.length > QUEUES_MAX) return input
+    if (markers.length === 0 || markers.length > MARKERS_MAX) return input
     for (const marker of markers) parts = this.rewriteFor(marker, parts, changes)
     const out = new ByteWriter(input.remaining() + CLAIM_BYTES * parts.length)
     writeMultiRequest(out, parts)

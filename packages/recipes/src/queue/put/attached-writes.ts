@@ -113,7 +113,8 @@ export class AttachedWrites {
   ): Promise<boolean> {
     const zk = this.#zk
     const byLeader = new Set<string>()
-    for (const queue of keyed) if (await EntryWriter.of(zk, queue).hasExtension()) byLeader.add(queue)
+    if (keyed.size <= queues.MARKERS_MAX)
+      for (const queue of keyed) if (await EntryWriter.of(zk, queue).hasExtension()) byLeader.add(queue)
     const attempt = async (): Promise<boolean> => {
       const { writes, guards } = await this.#plan(own, keyed, byLeader)
       const operations = [...own, ...writes.keys(), ...guards.keys()]
@@ -128,7 +129,7 @@ export class AttachedWrites {
           this.refusal = null
         else if (!put) this.refusal = 'other'
         if (isZooKeeperError(error, 'NO_NODE') && this.#keepsMissing(put ? entriesOf(put.queue) : guarded)) throw error
-        if (put && isZooKeeperError(error, 'NO_NODE')) await ensureDirectory(zk, entriesOf(put.queue), put.entry.acl, null)
+        if (put && isZooKeeperError(error, 'NO_NODE')) await this.#createDirectories(put, writes.values())
         else if (guarded !== undefined && failed !== undefined) await this.#afterGuard(guarded, failed, error, failures)
         else throw error
         this.refusal = 'full'
@@ -144,8 +145,9 @@ export class AttachedWrites {
   async #plan(own: readonly TransactionOperation[], keyed: ReadonlySet<string>, byLeader: ReadonlySet<string>): Promise<Plan> {
     const [guards, taken] = [new Map<TransactionOperation, string>(), new Set<string>()]
     const deleted = own.map(({ path }) => path)
-    for (const queue of keyed) {
-      const entries = this.#writes.filter(isPut).flatMap((put) => (put.queue === queue ? put.entry : []))
+    const targets = Map.groupBy(this.#writes.filter(isPut), ({ queue }) => queue)
+    const prepare = async (queue: string): Promise<void> => {
+      const entries = targets.get(queue)?.map(({ entry }) => entry) ?? []
       const writer = EntryWriter.of(this.#zk, queue)
       const receipt = await writer.receipt(entries[0]?.acl ?? [])
       const { keysVersion, present } = await writer.readKeys(entries, byLeader.has(queue), deleted)
@@ -153,6 +155,7 @@ export class AttachedWrites {
       guards.set({ type: 'set', path: `${queue}/${layouts.RECEIPTS_DIRECTORY}`, data: '', version: keysVersion }, queue)
       for (const key of present.keys()) taken.add(`${queue} ${key}`)
     }
+    await Promise.all([...keyed].map(prepare))
     for (const queue of byLeader) guards.set({ type: 'check', path: entriesOf(queue), version: queues.QUEUE_MARKER }, queue)
     const writes = new Map<TransactionOperation, AttachedPut | null>()
     for (const write of this.#writes) {
@@ -161,6 +164,17 @@ export class AttachedWrites {
         writes.set(creationOf(entriesOf(write.queue), write.entry), write)
     }
     return { writes, guards }
+  }
+
+  /** A refusal names only the first missing directory, and one try for each would cost the square of their number. */
+  async #createDirectories(failed: AttachedPut, puts: Iterable<AttachedPut | null>): Promise<void> {
+    const zk = this.#zk
+    const byQueue = new Map(Iterator.from(puts).flatMap((put) => (put === null ? [] : [[put.queue, put] as const])))
+    const create = async ({ queue, entry }: AttachedPut): Promise<void> => {
+      if (queue === failed.queue || (await zk.exists(entriesOf(queue)).catch(() => 'unknown')) === null)
+        await ensureDirectory(zk, entriesOf(queue), entry.acl, null)
+    }
+    await Promise.all(byQueue.values().map(create))
   }
 
   /** Prepares the next try after a queue's guard has failed, or throws if none can succeed. */

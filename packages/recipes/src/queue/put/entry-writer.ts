@@ -155,7 +155,7 @@ export class EntryWriter {
       if (writers.size <= WRITERS_MAX) break
       if (candidate === writer) break
       writers.delete(other)
-      if (candidate.#isWriting || candidate.#holderCount > 0) {
+      if (candidate.#isWriting || candidate.#holderCount > 0 || candidate.#makingReceipt !== null) {
         // Move the busy writer to the end and stop evicting. Otherwise, with many busy queues, each put would scan all writers.
         writers.set(other, candidate)
         break
@@ -274,6 +274,7 @@ export class EntryWriter {
 
   /** The path of a receipt of this client, for a transaction that it does not count. */
   async receipt(acl: readonly Acl[]): Promise<string> {
+    if (this.#receipt?.sessionId !== this.#zk.sessionId) this.#receipt = null
     return (this.#receipt ?? (await this.#makeReceipt(acl))).path
   }
 
@@ -313,13 +314,15 @@ export class EntryWriter {
   async #write(batch: readonly PendingEntry[]): Promise<(string | null)[]> {
     let isLost = false
     let plan: Plan | null = null
+    let receipt: Receipt | null = null
     const losses = { count: 0, areCounted: batch.length > 1 || dataSize(batch) > SMALL_DATA_BYTES }
     /** All callers have cancelled, and the batch was certainly not added. */
     const isUnwanted = (): boolean => !isLost && batch.every((entry) => entry.signal.aborted)
     try {
       for (let failures = 1; ; failures += 1) {
         if (isUnwanted()) return []
-        const receipt = this.#receipt ?? (await this.#makeReceipt(batch[0]?.acl ?? []))
+        // Only the receipt of a lost transaction tells its outcome, and an acknowledgement may have replaced the writer's.
+        if (!isLost || receipt === null) receipt = this.#receipt ?? (await this.#makeReceipt(batch[0]?.acl ?? []))
         const isByLeader = batch.some(({ key }) => key !== null) && (await this.hasExtension())
         using waiter = this.#hasRivals && !isByLeader && !isLost ? await this.#untilTurn(batch) : null
         // After a lost reply, the same transaction must be repeated.
@@ -342,7 +345,7 @@ export class EntryWriter {
           // The transaction failed only after the receipt's version check passed, so no earlier attempt was applied.
           if (isOvertaken(error) || isUnrewritten(error, plan)) isLost = false
           if (!isRefusedByReceipt(error)) await this.#prepareNextAttempt(batch, plan, error, failures)
-          else if (!isLost) this.#receipt = null
+          else if (!isLost) this.forgetReceipt(receipt.path)
           else return pathsOf(batch, plan, await this.#lookFor(plan.added, receipt, error))
         }
       }
@@ -475,7 +478,7 @@ export class EntryWriter {
   async #lookFor(batch: readonly PendingEntry[], receipt: Receipt, refusal: TransactionError): Promise<(string | null)[]> {
     const isAdded = refusal.code === 'BAD_VERSION'
     if (isAdded) receipt.version = (receipt.version + 1) | 0
-    else this.#receipt = null
+    else this.forgetReceipt(receipt.path)
     await retryAcrossSessions(this.#zk, null, () => this.#zk.sync(this.#entries))
     const ids = batch.map(({ prefix }) => layouts.jobIdOf(prefix))
     const own = await this.#find('id', ids)
