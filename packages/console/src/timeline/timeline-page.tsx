@@ -90,7 +90,7 @@ function EventItem({ event }: { readonly event: EnsembleEvent }): JSX.Element {
         )}
         {sessions.length > 0 && (
           <details open={sessions.length <= OPEN_SESSIONS_MAX}>
-            <summary>{'toMs' in event ? `${pluralize(sessions.length, 'session')} expired as a result` : 'Sessions'}</summary>
+            <summary>{'toMs' in event ? `${pluralize(sessions.length, 'session')} expired, probably as a result` : 'Sessions'}</summary>
             {sessions.map((session) => (
               <p key={session.session} class="hint">
                 <ClientName client={session} isAlive={false} />, ended at {timeOfDayText(session.timeMs)}
