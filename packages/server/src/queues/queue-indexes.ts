@@ -18,6 +18,7 @@ const UNUSED_MS = 120_000
 const UNUSED_MS_PER_ENTRY = 10
 /** After memory has refused an index, no other is built for as long as clients use their fallback anyway. */
 const REFUSED_MS = 60_000
+const MISSING_PATH_LENGTH_MAX = 1024
 
 export interface QueueIndexesDeps {
   readonly database: Database
@@ -131,6 +132,7 @@ export class QueueIndexes implements TreeChangeListener {
     const { runtime } = this.deps
     const [directory, nowMs] = [tree.findPath(entries), runtime.clock.monotonicMs()]
     if (nowMs < (this.refusedUntilMs.get(entries) ?? 0)) return null
+    if (directory === 0 && entries.length > MISSING_PATH_LENGTH_MAX) return null
     const bytes = QUEUE_BYTES + 8 * entries.length
     // Any client can name a missing queue, so those get only the first half of the indexes' memory.
     if (!this.deps.memory.takeIndex(bytes, directory === 0 ? 2 * this.bytes + bytes : this.bytes)) return null

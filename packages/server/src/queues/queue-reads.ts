@@ -1,6 +1,6 @@
 // Answers the read of the queue extension: see the protocol's `queue-extension.ts`.
 
-import { type DataTree, NodeField } from '@tskeeper/core'
+import { NodeField } from '@tskeeper/core'
 import { LIMITS_NODE, parseClaimText } from '@tskeeper/protocol/layouts'
 import {
   answerQuery,
@@ -26,9 +26,6 @@ const NO_JOBS = new JobIndex()
 const NO_OUTLOOK: Outlook = { jobs: [], deferred: [], held: [], size: 0, hasClaimsDirectory: true, hasInvalidLimits: false }
 /** A claim's bytes in a reply, besides its name and data. */
 const CLAIM_BYTES = 16 + NodeField.STAT_BYTES
-
-/** The longest path of a missing directory for which a worker may wait. */
-const MISSING_PATH_LENGTH_MAX = 1024
 
 /** The claims of one transaction, and their entries. */
 interface Held {
@@ -56,9 +53,7 @@ export function answerQueueRead(
   const claims = showsClaims(read.kind) ? tree.findPath(claimsPathOf(entries)) : 0
   if (isHidden(directory) || isHidden(claims)) return ErrorCode.NO_AUTH
   // Only a worker that waits needs anything kept for a missing directory.
-  const waits = read.kind === 'look' && read.waits
-  const mayKeep = (): boolean => entries.length <= MISSING_PATH_LENGTH_MAX && !isHidden(nearestAncestor(tree, entries))
-  const queue = directory === 0 && !waits ? null : directory !== 0 || mayKeep() ? queues.open(entries) : 'refused'
+  const queue = directory === 0 && !(read.kind === 'look' && read.waits) ? null : queues.open(entries)
   let reply: QueueReply<unknown>
   let held: Held = NOTHING_HELD
   if (typeof queue === 'string') reply = queue
@@ -79,11 +74,6 @@ export function answerQueueRead(
     tree.nodes.writeStat(entry, out)
   }
   return ErrorCode.OK
-}
-
-function nearestAncestor(tree: DataTree, path: string): number {
-  const parent = path.slice(0, Math.max(1, path.lastIndexOf('/')))
-  return tree.findPath(parent) || nearestAncestor(tree, parent)
 }
 
 /** Stops at the first entry that does not fit or may not be read. The client reads the rest in the ordinary way, with the right errors. */
