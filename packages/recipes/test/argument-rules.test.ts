@@ -287,8 +287,9 @@ const LEADING: Readonly<Record<string, unknown[]>> = {
   add: [1],
   compareAndSet: [1, 1],
 }
-/** Cleanup calls, internal methods, and methods that take no object. */
-const WITHOUT_OPTIONS = /\.(?:constructor|close|release|unregister|toJSON|entriesOf|postpone|giveBackUnseen)$|Cache\.get$/
+/** Cleanup calls, internal methods, methods that take no object, and those that have checks of their own below. */
+const WITHOUT_OPTIONS =
+  /\.(?:constructor|close|release|unregister|toJSON|entriesOf|postpone|giveBackUnseen|guard|finish|attach|attachPut)$|Cache\.get$/
 
 async function acceptingMethods(name: string, owner: object): Promise<string[]> {
   const accepting: string[] = []
@@ -320,6 +321,9 @@ test('the objects that recipes return refuse an unknown key', async () => {
   const { read: side } = new R.ReadWriteLock(zk, '/lock')
   for (const [name, owner] of Object.entries({ entry, registration, subscription, side }))
     expect(await acceptingMethods(name, owner)).toEqual([])
+  expect(() => entry.attachPut(queueOf(zk), 'job', { colour: 'red' })).toThrow('unknown key "colour"')
+  entry.attach({ type: 'delete', path: '/a', colour: 'red' })
+  await expect(entry.acknowledge()).rejects.toThrow('unknown key "colour"')
   expect(() => new R.GiveBackError({ colour: 'red' })).toThrow('unknown key "colour"')
 })
 

@@ -75,7 +75,7 @@ test('test snapshots show the fields of a result, not its JSON form', async () =
     view.value?.members,
     await new recipes.ReentrantLock(zk, '/reentrant').acquire('me'),
     await recipes.MultiLock.of(zk, ['/a']).acquire(),
-    Object.assign(entry, { path: '/queue/entry' }),
+    Object.assign(entry, { path: '/queue/entry', firstDueMs: 0 }),
   ]).toMatchInlineSnapshot(`
     [
       {
@@ -100,6 +100,7 @@ test('test snapshots show the fields of a result, not its JSON form', async () =
           98,
         ],
         "failure": null,
+        "firstDueMs": 0,
         "path": "/queue/entry",
       },
     ]

@@ -320,7 +320,8 @@ function isLease(value: Fields): boolean {
 function optionsOfLease(lease: Fields): Fields {
   if (!isPlainObject(lease)) return { signal: lease['signal'] }
   // A context is a plain object, so a program may have spread it into its options. The other keys must still be checked.
-  const { fencingToken: _token, id, path, attempt: _attempt, time: _time, ...others } = lease
+  const { fencingToken: _token, id, path, attempt: _attempt, time: _time, ...rest } = lease
+  const { firstDueMs: _due, attach: _attach, attachPut: _attachPut, ...others } = rest
   // Any id but the job's own is the program's key, and probably meant to deduplicate.
   return id === jobIdOf(String(path)) ? others : { ...others, id }
 }
