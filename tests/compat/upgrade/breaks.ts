@@ -21,6 +21,14 @@ export const BREAKS: readonly Break[] = [
       `the examples of recipes.md run in their order: AssertionError: expected [ 'I hold the lock, with token 7', 'report', 'job', 'shard', 'shard', 'shard', 'mail to ann@example.com', '1', 'waiting', 'sales true', 'queue_jobs{queue="/rebuilds",state="waiting"} 0`,
     ],
   },
+  {
+    changelog: 'idle workers write nothing',
+    check: 'mishaps',
+    findings: [
+      'queue, no permission to write, the instances after their tasks: NO_AUTH and NO_AUTH, now running and NO_AUTH',
+      'queue, no permission to write, work goes on afterwards: false, now true',
+    ],
+  },
 ]
 
 export function listedFor(check: Check): string[] {
