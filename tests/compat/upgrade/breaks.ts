@@ -22,7 +22,7 @@ export const BREAKS: readonly Break[] = [
     ],
   },
   {
-    changelog: 'idle workers write nothing',
+    changelog: 'On our servers, idle workers write nothing',
     check: 'mishaps',
     findings: [
       'queue, no permission to write, the instances after their tasks: NO_AUTH and NO_AUTH, now running and NO_AUTH',
