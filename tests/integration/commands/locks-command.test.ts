@@ -2,7 +2,7 @@
 
 import { CREATOR_ALL_ACL, connect, silentLogger, type ZooKeeper } from '@tskeeper/client'
 import { hexText, SeededRandom } from '@tskeeper/protocol/basics'
-import { RecipeStateReader } from '@tskeeper/protocol/recipe-state'
+import { LineStateReader } from '@tskeeper/protocol/recipe-state'
 import { DelayQueue, FifoQueue, LeaderLatch, Lock, Partitioner, ReadWriteLock, ScheduledJob, Semaphore } from '@tskeeper/recipes'
 import type { Gathered, RecipeReply, SessionAddresses } from '@tskeeper/server/internal/admin/console/api'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -171,7 +171,7 @@ test('equal numbers are ordered by creation, and a writer that also reads holds 
 test.each([3, 1000])('a lock that moves faster than the reads keeps its counts (%i clients)', async (count) => {
   const names = Array.from({ length: count }, (_, index) => `${PREFIX}lock-${String(index).padStart(10, '0')}`)
   const node = vi.fn(async () => null)
-  const state = await new RecipeStateReader({ list: async () => [], node, pause: async () => {} }, 3).line('/busy', names)
+  const state = await new LineStateReader({ list: async () => [], node, pause: async () => {} }, 3).line('/busy', names)
   expect(state).toMatchObject({ holderCount: 1, waitingCount: count - 1, holders: [], waiters: [] })
   expect(node.mock.calls.length).toBeLessThan(30)
   const shown = { ...state, longestWaitMs: null } as DisplayedLock

@@ -17,7 +17,7 @@ import {
   TIMED_PAUSE_NODE,
   WINDOW_MS_MAX,
 } from '@tskeeper/protocol/layouts'
-import { NO_PAUSE, type PauseState, RecipeStateReader } from '@tskeeper/protocol/recipe-state'
+import { NO_PAUSE, type PauseState, QueueStateReader } from '@tskeeper/protocol/recipe-state'
 import { DelayQueue, type QueueLimits } from '@tskeeper/recipes'
 import { limitsText } from '@tskeeper/server/internal/offline/limits-text'
 import { readDuration } from '@tskeeper/server/internal/offline/time-format'
@@ -301,8 +301,8 @@ async function pauseOrResume(
   return 0
 }
 
-function readerOf(client: ZooKeeper): RecipeStateReader {
-  return new RecipeStateReader(new ClientRecipeSource(client, Number.POSITIVE_INFINITY), RUNNING_MAX)
+function readerOf(client: ZooKeeper): QueueStateReader {
+  return new QueueStateReader(new ClientRecipeSource(client, Number.POSITIVE_INFINITY), RUNNING_MAX)
 }
 
 async function pauseOf(client: ZooKeeper, queue: DelayQueue): Promise<PauseState> {

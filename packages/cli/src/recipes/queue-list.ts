@@ -3,7 +3,7 @@
 import type { ZooKeeper } from '@tskeeper/client'
 import { shownText } from '@tskeeper/protocol/basics'
 import { DEAD_LETTER_DIRECTORY, NO_LIMITS } from '@tskeeper/protocol/layouts'
-import { NO_PAUSE, type QueueState, RecipeStateReader } from '@tskeeper/protocol/recipe-state'
+import { NO_PAUSE, type QueueState, QueueStateReader } from '@tskeeper/protocol/recipe-state'
 import { DelayQueue } from '@tskeeper/recipes'
 import { limitsText } from '@tskeeper/server/internal/offline/limits-text'
 import type { Environment } from '../command/environment.ts'
@@ -67,7 +67,7 @@ export function untilText(timeMs: number): string {
 }
 
 async function readRow(client: ZooKeeper, source: QueueSource, path: string): Promise<QueueRow> {
-  const reading = await new RecipeStateReader(source, 0).queue(path, (await source.children(path)) ?? [], Date.now())
+  const reading = await new QueueStateReader(source, 0).queue(path, (await source.children(path)) ?? [], Date.now())
   // The reader knows a queue by its jobs, so it gives nothing for one that is empty or hides them.
   const count = reading === null && source.leftOut.has(`${path}/entries`) ? null : 0
   const empty = {

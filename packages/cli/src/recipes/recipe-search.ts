@@ -10,9 +10,10 @@ import {
   isQueuePartName,
   isRecipeLeafName,
   type LineState,
+  LineStateReader,
+  QueueStateReader,
   type RecipeNodeInfo,
   type RecipeNodeSource,
-  RecipeStateReader,
 } from '@tskeeper/protocol/recipe-state'
 import { DelayQueue } from '@tskeeper/recipes'
 import { forEachConcurrently } from '../subtree/tree-walk.ts'
@@ -52,7 +53,7 @@ export async function searchLocks(
   const found = new Map<string, LineState>()
   let [own, searchedCount] = [null as LineState | null, 0]
   const examine = async (path: string, names: readonly string[]): Promise<readonly string[]> => {
-    const state = await new RecipeStateReader(source, path === top ? Number.POSITIVE_INFINITY : HOLDERS_MAX).line(path, names)
+    const state = await new LineStateReader(source, path === top ? Number.POSITIVE_INFINITY : HOLDERS_MAX).line(path, names)
     if (path === top) own = state
     // Each directory of a semaphore yields the same semaphore, so avoid duplicates.
     if (state !== null && !found.has(`${state.path}/${state.kind}`)) found.set(`${state.path}/${state.kind}`, state)
@@ -76,8 +77,8 @@ export async function searchQueues(source: QueueSource, top: string): Promise<st
 
 /** `names` are the children of `path`. */
 export async function isQueue(source: QueueSource, path: string, names: readonly string[]): Promise<boolean> {
-  if ((await new RecipeStateReader(source, 0).queue(path, names, 0)) !== null) return true
-  // `RecipeStateReader` recognizes a queue by its job names. Also accept an entries directory that is empty or cannot be listed.
+  if ((await new QueueStateReader(source, 0).queue(path, names, 0)) !== null) return true
+  // `QueueStateReader` recognizes a queue by its job names. Also accept an entries directory that is empty or cannot be listed.
   return names.includes(ENTRIES_DIRECTORY) && !(await source.list(childPath(path, ENTRIES_DIRECTORY)))?.length
 }
 

@@ -8,10 +8,11 @@ import {
   isRecipeLeafName,
   type JobPageRequest,
   type LineState,
+  LineStateReader,
   type QueueState,
+  QueueStateReader,
   type RecipeNodeInfo,
   type RecipeNodeSource,
-  RecipeStateReader,
 } from '@tskeeper/protocol/recipe-state'
 import { baseName, childPath, parentPath } from '@tskeeper/protocol/server'
 import type { JobView, RecipeReply, RecipeSearchReply, ServiceView } from './api.ts'
@@ -43,11 +44,11 @@ export async function describeRecipe(
   list?: JobPageRequest,
 ): Promise<RecipeReply> {
   const source = new TreeSource(path, deps, NAMES_MAX)
-  const reader = new RecipeStateReader(source, LISTED_MAX)
+  const [lines, queues] = [new LineStateReader(source, LISTED_MAX), new QueueStateReader(source, LISTED_MAX)]
   const names = (await source.list(path)) ?? []
-  const other = (await reader.line(path, names)) ?? (await reader.partitioner(path, names, SHARDS_MAX))
-  const isDeadLetters = await reader.isDeadLetterDirectory(path, names)
-  const queue = other === null && !isDeadLetters ? await reader.queue(path, names, nowMs, list) : null
+  const other = (await lines.line(path, names)) ?? (await lines.partitioner(path, names, SHARDS_MAX))
+  const isDeadLetters = await queues.isDeadLetterDirectory(path, names)
+  const queue = other === null && !isDeadLetters ? await queues.queue(path, names, nowMs, list) : null
   const recipe = other ?? queue?.state ?? null
   const page = queue?.page && {
     ...queue.page,
@@ -55,7 +56,7 @@ export async function describeRecipe(
   }
   const jobs = list && queue && { state: list.state, after: list.after?.name ?? '', page: page ?? null }
   const service = recipe === null ? await describeService(path, names, source) : null
-  const failure = await reader.failureAt(path)
+  const failure = await queues.failureAt(path)
   await source.checkAgain()
   return {
     recipe,
@@ -90,7 +91,7 @@ async function describeService(path: string, names: readonly string[], source: T
 /** Searches the subtree level by level. Searching and counting have separate limits, so that a long queue hides no other. */
 export async function findRecipes(top: string, nowMs: number, deps: TreeSearchDeps): Promise<RecipeSearchReply> {
   const [searching, counting] = [new TreeSource(top, deps, SEARCHED_MAX), new TreeSource(top, deps, NAMES_MAX - SEARCHED_MAX)]
-  const [queueReader, lockReader] = [new RecipeStateReader(counting, 0), new RecipeStateReader(counting, 1)]
+  const [queueReader, lockReader] = [new QueueStateReader(counting, 0), new LineStateReader(counting, 1)]
   const [paths, queues] = [[top], [] as QueueState[]]
   // Each directory of a semaphore yields the same semaphore.
   const locks = new Map<string, LineState>()
