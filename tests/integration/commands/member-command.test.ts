@@ -25,7 +25,9 @@ async function setUp(count: number, edit = (text: string) => text) {
   const run = async (line: string, more = {}) => {
     const environment = new FakeEnvironment({ ...variables, ...more }, directory)
     environment.sleep = sleep
-    const code = await runCommand(line.split(' '), environment)
+    // By default a command outwaits the test, which would then fail without saying what it waited for.
+    const timeout = line.startsWith('member ') && !line.includes('--timeout') ? ['--timeout', '60'] : []
+    const code = await runCommand([...line.split(' '), ...timeout], environment)
     return { code, text: environment.stdout + environment.stderr, stdout: environment.stdout }
   }
   const json = async (line: string, more = {}) => {

@@ -1,6 +1,7 @@
-import { decodeText, Perm, silentLogger, type ZooKeeper } from '@tskeeper/client'
+import { decodeText, OPEN_ACL, Perm, silentLogger, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { expect, vi } from 'vitest'
 import { DelayQueue, FifoQueue, type JobContext, PriorityQueue, textCodec } from '../../src/index.ts'
+import { EntryWriter } from '../../src/queue/put/entry-writer.ts'
 import { test } from '../support/queue-routes.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
@@ -265,4 +266,25 @@ test.each([8, 40])('a keyed fan-out into %i queues takes a few tries, if they ar
     await world.expire(zk)
   }
   expect(await Promise.all(targets.map((target) => target.size()))).toEqual(targets.map(() => 2))
+})
+
+test('a put whose reply was lost with its session is not judged by the receipt of a later acknowledgement', async () => {
+  await using world = await World.start()
+  const zk = await world.proxied({ renewSession: true, ...QUIET })
+  const [, two] = stages(zk)
+  await two.put('first')
+  const lost = world.proxy.loseReplyTo(Opcode.multi)
+  const putting = two.put('second')
+  await lost
+  world.proxy.block()
+  // Hold the put back until an acknowledgement of the new session has asked for a receipt.
+  const writer = EntryWriter.of(zk, two.path)
+  vi.spyOn(zk, 'multi').mockImplementationOnce(async () => {
+    await writer.receipt(OPEN_ACL)
+    throw new ZooKeeperError('CONNECTION_LOSS', 'another connection is lost')
+  })
+  await world.expireUnreachable(zk)
+  world.proxy.unblock()
+  await putting
+  expect(await textsOf(two)).toEqual(['first', 'second'])
 })
