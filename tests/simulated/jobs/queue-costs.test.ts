@@ -165,12 +165,15 @@ describe.each(ROUTES)('%s', (route) => {
     const counts = countTraffic(fleet)
     let poller!: ZooKeeper
     fleet.site.boot(fleet.site.addMachine(), (zk) => (poller = zk).connect())
-    for (let count = 0; count < 30; count++) fleet.addWorker(() => {})
+    for (let count = 1; count < 30; count++) fleet.addWorker(() => {})
     await fleet.site.pass(1_500)
     const lastZxid = (): number => Math.max(...fleet.site.nodes.map(({ view }) => view?.lastZxid ?? 0))
+    // The first workers have created the queue's directory. On the fallback, each also writes once, to join the wait queue.
+    const settled = lastZxid()
+    fleet.addWorker(() => {})
+    await fleet.site.pass(1_500)
     const before = lastZxid()
-    // On the fallback, a worker writes once, to join the wait queue.
-    if (route === 'leader') expect(before % 2 ** 32, 'the transactions that open sessions').toBe(32)
+    if (route === 'leader') expect(before - settled, 'the transaction that opens its session').toBe(1)
     counts.requests = 0
     await fleet.site.pass(LONG_SESSION_MS)
     expect(counts.requests).toBeLessThanOrEqual(30 * 3)

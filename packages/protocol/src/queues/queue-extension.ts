@@ -52,6 +52,8 @@ export interface Outlook extends Pick<Choice, 'jobs' | 'deferred'> {
   readonly held: readonly string[]
   /** The number of entries. */
   readonly size: number
+  /** Whether the directory of entries is missing. The look has then joined no line. */
+  readonly isMissing: boolean
   readonly hasClaimsDirectory: boolean
   readonly hasInvalidLimits: boolean
 }

@@ -18,6 +18,7 @@ import { Acknowledgements } from './take/acknowledgements.ts'
 import { Consumer, type JobHandler, type ProcessOptions } from './take/consumer.ts'
 import { EntryClaimer } from './take/entry-claimer.ts'
 import { EntryTaker, ONE_SLOT } from './take/entry-taker.ts'
+import { QueueDirectories } from './take/queue-directories.ts'
 import type { TakenEntry } from './take/taken-entry.ts'
 import type { ConsumerSlots } from './take/taker-states.ts'
 import { WorkerTerms } from './take/worker-terms.ts'
@@ -111,9 +112,10 @@ export class EntryQueue<T = NoCodec> {
       terms: new WorkerTerms(zk, isRankTime),
       acknowledgements: new Acknowledgements(zk),
     }
+    const directories = new QueueDirectories(zk, path, this.#acl)
     this.#claimer = new EntryClaimer(zk, source)
     this.#taker = new EntryTaker(
-      { ...source, zk, extension: this.extension, pause: this.pause, limits: this.limits },
+      { ...source, zk, extension: this.extension, pause: this.pause, limits: this.limits, directories },
       this.#claimer,
     )
   }

@@ -406,7 +406,7 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * **Full queues.** Each claim is a node, so under a hard quota producers leave the last three nodes free, and consumers can drain the
  * queue. The manual's "Edge cases of the guarantees" has the exceptions, and the permissions that producers need for this.
  *
- * **Traffic.** A consumer asks the leader for as many entries as it has free slots, up to 64. Idle consumers write nothing: their server
+ * **Traffic.** A consumer asks the leader for as many entries as it has free slots, up to 64. Idle consumers only create a missing `entries`: their server
  * wakes as many as there is work for, and they look again three times per session timeout. Servers also answer counts, pages and
  * lookups, so a client's traffic and memory do not grow with the backlog, which is tested up to a million entries.
  *

@@ -121,7 +121,7 @@ leaderTest('a waiting worker joins the line again on a new connection', async ()
   expect((await taking).path).toBe(path)
 })
 
-leaderTest('cancelled calls give up their one watch on the server', async () => {
+leaderTest('cancelled calls give up their one watch on the server, and the directory that they have made', async () => {
   await using world = await World.start()
   const [zk, stop] = [await world.client(), new AbortController()]
   const calls = Promise.allSettled([1, 2, 3].map(() => new FifoQueue(zk, PATH).take({ signal: stop.signal })))
@@ -130,7 +130,29 @@ leaderTest('cancelled calls give up their one watch on the server', async () => 
   stop.abort()
   await calls
   await zk.sync()
-  expect([await world.watchCount(), await zk.exists(PATH)]).toEqual([0, null])
+  // The servers delete an empty container that has had a child.
+  expect([await world.watchCount(), await zk.exists(`${PATH}/entries`)]).toMatchObject([0, { numChildren: 0, cversion: 2 }])
+})
+
+test('a worker without rights rejects before the queue has its first job', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  await zk.create('/closed', '', { acl: [{ perms: Perm.read, scheme: 'world', id: 'anyone' }] })
+  await expect(new FifoQueue(zk, '/closed/jobs').take()).rejects.toMatchObject({ code: 'NO_AUTH' })
+  expect(await new FifoQueue(zk, '/closed/jobs').poll()).toBeNull()
+})
+
+test('an idle worker shows that its path is a queue, although another one lies below it', async () => {
+  await using world = await World.start()
+  const [zk, stop] = [await world.client(), new AbortController()]
+  const queue = new FifoQueue(zk, PATH)
+  await new FifoQueue(zk, `${PATH}/urgent`).put('job')
+  const processing = queue.process(() => {}, { signal: stop.signal })
+  await until(async () => (await zk.exists(`${PATH}/entries`)) !== null)
+  await queue.pause()
+  expect(await queue.isPaused()).toBe(true)
+  stop.abort()
+  await processing
 })
 
 leaderTest(

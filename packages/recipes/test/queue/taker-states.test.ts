@@ -1,12 +1,13 @@
 import { expect, test } from 'vitest'
 import { type Finding, isWaitingState, nextState, stateOnRoute, type TakerState } from '../../src/queue/take/taker-states.ts'
 
-const FINDINGS: readonly Finding[] = ['free', 'last', 'none', 'deferred', 'rivals', 'refused', 'paused', 'again']
+const FINDINGS: readonly Finding[] = ['free', 'last', 'none', 'missing', 'deferred', 'rivals', 'refused', 'paused', 'again']
 
 /** The route of each state, and where findings lead on it. All other findings lead to the route's first state. */
 const TABLE: Readonly<Record<TakerState, [hasExtension: boolean | null, Partial<Record<Finding, TakerState>>]>> = {
-  asking: [true, { free: 'claiming', none: 'waiting' }],
+  asking: [true, { free: 'claiming', none: 'waiting', missing: 'creating' }],
   claiming: [true, { free: 'claiming', none: 'waiting', refused: 'naming' }],
+  creating: [true, {}],
   waiting: [true, { free: 'claiming' }],
   naming: [true, {}],
   alone: [false, { none: 'idle', rivals: 'taking turns', paused: 'paused' }],

@@ -18,7 +18,6 @@ const UNUSED_MS = 120_000
 const UNUSED_MS_PER_ENTRY = 10
 /** After memory has refused an index, no other is built for as long as clients use their fallback anyway. */
 const REFUSED_MS = 60_000
-const MISSING_PATH_LENGTH_MAX = 1024
 
 export interface QueueIndexesDeps {
   readonly database: Database
@@ -57,7 +56,7 @@ export class QueueIndexes implements TreeChangeListener {
     return this.byPath.size
   }
 
-  /** The queue with this directory of entries, which the caller may read. Starts to build its index if there is none. */
+  /** The queue with this directory of entries, which exists and which the caller may read. Starts to build its index if there is none. */
   open(entries: string): ServedQueue | 'building' | 'refused' {
     const { clock } = this.deps.runtime
     const use = this.byPath.get(entries) ?? this.begin(entries)
@@ -130,12 +129,10 @@ export class QueueIndexes implements TreeChangeListener {
   private begin(entries: string): Use | null {
     const { tree } = this.database
     const { runtime } = this.deps
-    const [directory, nowMs] = [tree.findPath(entries), runtime.clock.monotonicMs()]
+    const nowMs = runtime.clock.monotonicMs()
     if (nowMs < (this.refusedUntilMs.get(entries) ?? 0)) return null
-    if (directory === 0 && entries.length > MISSING_PATH_LENGTH_MAX) return null
     const bytes = QUEUE_BYTES + 8 * entries.length
-    // Any client can name a missing queue, so those get only the first half of the indexes' memory.
-    if (!this.deps.memory.takeIndex(bytes, directory === 0 ? 2 * this.bytes + bytes : this.bytes)) return null
+    if (!this.deps.memory.takeIndex(bytes, this.bytes)) return null
     const use: Use = { queue: new ServedQueue(tree, entries), lines: [], usedMs: nowMs, bytes }
     this.bytes += bytes
     this.byPath.set(entries, use)

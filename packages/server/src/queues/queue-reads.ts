@@ -23,7 +23,15 @@ import { claimsPathOf, isEntriesPath, SCAN_MAX, type ServedQueue } from './serve
 
 const NO_STAT = new Uint8Array(NodeField.STAT_BYTES)
 const NO_JOBS = new JobIndex()
-const NO_OUTLOOK: Outlook = { jobs: [], deferred: [], held: [], size: 0, hasClaimsDirectory: true, hasInvalidLimits: false }
+const NO_OUTLOOK: Outlook = {
+  jobs: [],
+  deferred: [],
+  held: [],
+  size: 0,
+  isMissing: true,
+  hasClaimsDirectory: true,
+  hasInvalidLimits: false,
+}
 /** A claim's bytes in a reply, besides its name and data. */
 const CLAIM_BYTES = 16 + NodeField.STAT_BYTES
 
@@ -52,8 +60,8 @@ export function answerQueueRead(
   const directory = tree.findPath(entries)
   const claims = showsClaims(read.kind) ? tree.findPath(claimsPathOf(entries)) : 0
   if (isHidden(directory) || isHidden(claims)) return ErrorCode.NO_AUTH
-  // Only a worker that waits needs anything kept for a missing directory.
-  const queue = directory === 0 && !(read.kind === 'look' && read.waits) ? null : queues.open(entries)
+  // A missing directory has no ACL, so any client could fill the memory with indexes of those.
+  const queue = directory === 0 ? null : queues.open(entries)
   let reply: QueueReply<unknown>
   let held: Held = NOTHING_HELD
   if (typeof queue === 'string') reply = queue
@@ -110,7 +118,7 @@ function look(
   const { jobs, deferred } = chooseJobs(queue.known(queue), line.room(), { ...read.terms, accepted: null })
   line.noteLook(connection, read.waits && jobs.length + deferred.length === 0 ? read.terms : null)
   const hasInvalidLimits = queue.find(queue, 'queue', LIMITS_NODE) !== 0 && queue.settings(queue, 0).limits === null
-  return { jobs, deferred, size: queue.index.size, hasInvalidLimits }
+  return { jobs, deferred, size: queue.index.size, isMissing: false, hasInvalidLimits }
 }
 
 /** The claims with this mark that the session's last transaction has made, in their order. A look directly follows its claim. */

@@ -47,7 +47,7 @@ test("ordinary requests build no index, even at a queue's paths", async () => {
   expect([indexCount(), client.read(SIZE), indexCount()]).toEqual([0, 4, 1])
 })
 
-test('a missing queue reads as empty, and gets no index until a worker waits for it', async () => {
+test('a missing queue reads as empty, and gets neither an index nor a line', async () => {
   const indexCount = countIndexes()
   const client = fillQueue(await VirtualServer.start({}))
   const path = '/new/entries'
@@ -56,10 +56,19 @@ test('a missing queue reads as empty, and gets no index until a worker waits for
     { jobs: [] },
     ErrorCode.NO_NODE,
   ])
-  expect(indexCount()).toBe(0)
-  client.read(lookOf({ waits: true }), path)
+  expect([client.read(lookOf({ waits: true }), path), indexCount()]).toMatchObject([{ isMissing: true }, 0])
   client.write(create('/new'), create(path), create(`${path}/${nameOf(0)}`))
-  expect([client.eventCount, client.read(SIZE, path)]).toEqual([1, 1])
+  expect([client.eventCount, client.read(SIZE, path)]).toEqual([0, 1])
+})
+
+test('a worker keeps its place while the emptied directory is gone, and nobody else gets one', async () => {
+  const server = await VirtualServer.start({})
+  const [worker, stranger] = [fillQueue(server), new QueueClient(server)]
+  worker.look({ waits: true })
+  worker.write(remove(ENTRIES))
+  expect([stranger.read(lookOf({ waits: true })), server.metric('watch_count')]).toMatchObject([{ isMissing: true }, 1])
+  worker.write(create(ENTRIES), put(nameOf(0)))
+  expect([worker.eventCount, stranger.eventCount]).toEqual([1, 0])
 })
 
 test.each([ENTRIES, CLAIMS])('a client that may not list %s learns nothing of it, and causes no index', async (hidden) => {
@@ -177,19 +186,18 @@ test.each(['while it is built', 'when the queue grows'])(
   },
 )
 
-test.each([1, 900])(
-  'workers that wait for missing queues with names of %i letters leave memory for real ones',
-  async (length) => {
-    const meter = { ...fakeMemoryMeter(() => 100 * MIB), heapLimitBytes: () => MIB }
-    const client = fillQueue(await VirtualServer.start(LONG_SESSIONS, 0, undefined, meter), namesUpTo(100))
-    const answers = namesUpTo(100).map((name) => client.read(lookOf({ waits: true }), `/${'a'.repeat(length)}${name}/entries`))
-    expect([answers[0], answers.at(-1), client.read(SIZE)]).toMatchObject([{ size: 0 }, 'refused', 100])
-  },
-)
-
-test('a worker may wait for a missing queue below a closed node, but not for one with a very long path', async () => {
-  const [client, indexCount] = [fillQueue(await VirtualServer.start({})), countIndexes()]
-  client.allow('/q', Perm.create)
-  const answers = ['/q/missing', `/${'a'.repeat(2_000)}`].map((path) => client.read(lookOf({ waits: true }), `${path}/entries`))
-  expect([...answers, indexCount()]).toMatchObject([{ size: 0 }, 'refused', 1])
+test('indexes take a quarter of the memory limit at most, however large the heap is', async () => {
+  const reading = { usedBytes: 0, limitBytes: 32 * MIB, limitedBy: 'memoryLimit' } as const
+  const server = await VirtualServer.start(LONG_SESSIONS, 0, undefined, { read: () => reading, heapLimitBytes: () => 4096 * MIB })
+  const [client, indexCount] = [fillQueue(server), countIndexes()]
+  // Each index counts as 12 KiB, and outlasts its queue.
+  for (const name of namesUpTo(1_200)) {
+    const queue = `/${name.padEnd(1_015, 'a')}`
+    client.write(create(queue), create(`${queue}/entries`))
+    client.read(SIZE, `${queue}/entries`)
+    client.write(remove(`${queue}/entries`), remove(queue))
+  }
+  // The guard measures every 4 MiB.
+  expect(indexCount()).toBeGreaterThan((8 * 1024) / 12 - 1)
+  expect(indexCount()).toBeLessThan((12 * 1024) / 12 + 1)
 })

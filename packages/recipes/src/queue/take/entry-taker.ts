@@ -60,7 +60,7 @@ export class EntryTaker {
     signal: AbortSignal,
     { waits = true, ahead = null }: { readonly waits?: boolean; readonly ahead?: Promise<QueueListing> | null } = {},
   ): Promise<readonly TakenEntry[]> {
-    const { zk, path, extension, terms } = this.#queue
+    const { zk, path, extension, terms, directories } = this.#queue
     using place = waits ? new LinePlace(zk, path, terms.isRankTime) : null
     let standstill: QuotaStandstill | undefined
     let state = waits ? this.#firstState() : stateOnRoute(null, this.#hasExtension)
@@ -81,19 +81,22 @@ export class EntryTaker {
           step = await this.#listing.step(state, slots, listing, signal)
         }
       } catch (error) {
-        if (signal.aborted) this.#listing.giveUpDirectories()
-        // A consumer that cannot join the wait queue polls instead. One that cannot claim goes on only while others free quota.
-        const isInWaitQueue = state === 'idle' || state === 'taking turns'
-        if (isQuotaOrMemoryError(error) && waits && !isInWaitQueue) {
+        if (signal.aborted) directories.giveUp()
+        // A consumer without room for the nodes of its wait polls instead. One that cannot claim goes on only while others free quota.
+        const isJoining = state === 'idle' || state === 'taking turns' || state === 'creating'
+        if (isQuotaOrMemoryError(error) && waits && !isJoining) {
           if (await unlessAborted(signal, (standstill ??= new QuotaStandstill(zk, path)).isReached())) throw error
           checks.warn(`${path} has no space for a claim, so consumers wait: raise the limit, or delete nodes`, zk)
         } else if (!isSessionExpiredError(error) || zk.state === 'expired') {
-          if (!isInWaitQueue || !(isQuotaOrMemoryError(error) || isZooKeeperError(error, 'NO_AUTH'))) throw error
+          // Without rights, a worker would wait for ever, and look healthy. But one that has lost a race can claim without a turn.
+          if (isZooKeeperError(error, 'NO_AUTH') ? state !== 'taking turns' : !isJoining || !isQuotaOrMemoryError(error))
+            throw error
         }
         step = { finding: isSessionExpiredError(error) ? 'again' : 'no space' }
       } finally {
         if (step.entries === undefined) slots.isolation?.withdraw()
       }
+      if (step.entries !== undefined) directories.noteUsed()
       const next = nextState(state, step.finding, this.#hasExtension)
       if (step.entries !== undefined || step.finding === 'deferred' || (!waits && isWaitingState(next))) {
         this.#last = step.entries === undefined ? null : { state: next, atMs: zk.runtime.clock.monotonicMs() }

@@ -1,11 +1,13 @@
 // The steps of a call whose servers have the extension for queues: the member says which jobs are free, and the leader claims them.
 
 import { isZooKeeperError, TransactionError } from '@tskeeper/client'
-import type { checks } from '../../client-internals.ts'
+import { type checks, layouts } from '../../client-internals.ts'
 import { recheckIntervalMs } from '../../session/background-loop.ts'
+import { unlessAborted } from '../../session/cancellation.ts'
+import { isQuotaNearlyFull } from '../quota-reserve.ts'
 import type { EntryClaimer } from './entry-claimer.ts'
 import type { LinePlace } from './member-line.ts'
-import { type Chooser, type NamedClaims, prepareClaimsDirectory, type TakenQueue } from './named-claims.ts'
+import type { Chooser, NamedClaims, TakenQueue } from './named-claims.ts'
 import type { ConsumerSlots, ExtensionState, Finding, Step } from './taker-states.ts'
 
 type Outlook = checks.queues.Outlook
@@ -29,6 +31,7 @@ export class LeaderRoute {
   step(state: ExtensionState, slots: ConsumerSlots, place: LinePlace | null, signal: AbortSignal): Promise<Step> {
     if (state === 'claiming') return this.#claim(slots, place, signal)
     if (state === 'asking') return this.#ask(slots, place, signal)
+    if (state === 'creating') return this.#create(signal)
     if (state === 'waiting') return this.#wait(place, signal)
     const { extension } = this.#queue
     const choose: Chooser = async (wanted) => {
@@ -45,6 +48,13 @@ export class LeaderRoute {
     return { finding: this.#note(outlook, slots, place) }
   }
 
+  async #create(signal: AbortSignal): Promise<Step> {
+    // Near a quota, the directories would use what other consumers need for their claims.
+    if (isQuotaNearlyFull(await unlessAborted(signal, this.#claimer.remainingQuota()))) return { finding: 'no space' }
+    await this.#queue.directories.create(layouts.ENTRIES_DIRECTORY, signal)
+    return { finding: 'again' }
+  }
+
   async #wait(place: LinePlace | null, signal: AbortSignal): Promise<Step> {
     const { zk, terms } = this.#queue
     // Look again from time to time, because a change of an ACL wakes nobody.
@@ -56,7 +66,7 @@ export class LeaderRoute {
     const { extension } = this.#queue
     const { isolation } = slots
     const known = this.#outlook
-    if (known?.hasClaimsDirectory === false) await prepareClaimsDirectory(this.#queue, signal)
+    if (known?.hasClaimsDirectory === false) await this.#queue.directories.prepareClaims(signal)
     const count = this.#countOf(slots)
     const risks = isolation === null ? [] : (known?.jobs ?? []).slice(0, count).map(({ risk }) => risk)
     const accepted = risks.filter((risk) => risk !== 0 && isolation?.reserve(risk))
@@ -92,6 +102,7 @@ export class LeaderRoute {
     isolation?.noteDeferred(deferred)
     if (hasInvalidLimits) this.#queue.limits.warnOfInvalidLimits()
     if (place !== null) place.seesMore = jobs.length > 0
+    if (place !== null && outlook.isMissing) return 'missing'
     return jobs.length > 0 ? 'free' : deferred.length > 0 ? 'deferred' : 'none'
   }
 

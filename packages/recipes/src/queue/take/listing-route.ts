@@ -4,7 +4,6 @@
 // queue. Only the first one claims, and the transaction with its claims also deletes its node.
 
 import { layouts } from '../../client-internals.ts'
-import { ensureDirectory, makeContainerCollectable } from '../../nodes/directory.ts'
 import { recheckIntervalMs } from '../../session/background-loop.ts'
 import { unlessAborted } from '../../session/cancellation.ts'
 import { watchChildren } from '../../session/shared-watch.ts'
@@ -13,7 +12,7 @@ import { ClientWaitQueue, settlesWithin, type Waiter } from '../client-wait-queu
 import { isQuotaNearlyFull } from '../quota-reserve.ts'
 import { interruptionsOf } from './attempts.ts'
 import type { EntryClaimer } from './entry-claimer.ts'
-import { type Chooser, type NamedClaims, type NamedStep, prepareClaimsDirectory, type TakenQueue } from './named-claims.ts'
+import type { Chooser, NamedClaims, NamedStep, TakenQueue } from './named-claims.ts'
 import type { ConsumerSlots, Step } from './taker-states.ts'
 import { chooseFromListing, EntryProbe } from './work-probe.ts'
 
@@ -27,8 +26,6 @@ export class ListingRoute {
   readonly #entries: string
   readonly #claims: string
   readonly #waitQueue: ClientWaitQueue
-  /** The container nodes that this queue may have created since it last claimed an entry. */
-  readonly #unused = new Set<string>()
   /** The interruptions of the free entries that are known to have any. A name does not show them. */
   readonly #interruptions = new Map<string, number>()
 
@@ -48,11 +45,9 @@ export class ListingRoute {
     signal: AbortSignal,
   ): Promise<Step> {
     if (state === 'paused') return await this.#queue.pause.untilOver(signal).then(() => ({ finding: 'again' }))
-    const step = await (state === 'alone'
+    return await (state === 'alone'
       ? this.#named.claim(this.#chooser(listing, signal), slots, null, signal)
       : this.#takeTurn(slots, state === 'taking turns', signal))
-    if (step.entries !== undefined) this.#unused.clear()
-    return step
   }
 
   list(signal: AbortSignal): Promise<QueueListing> {
@@ -60,17 +55,6 @@ export class ListingRoute {
     // A consumer that stops never awaits it.
     listing.catch(() => undefined)
     return listing
-  }
-
-  /** Lets the servers delete the containers created only for waiting. Servers normally keep a container that has never had a child. */
-  giveUpDirectories(): void {
-    for (const path of this.#unused) void makeContainerCollectable(this.#queue.zk, path, this.#queue.acl)
-    this.#unused.clear()
-  }
-
-  #makeDirectory(path: string, signal: AbortSignal): Promise<void> {
-    this.#unused.add(path)
-    return ensureDirectory(this.#queue.zk, path, this.#queue.acl, signal)
   }
 
   /** Joins the wait queue, and stays until it has had its turn or lost its place. */
@@ -98,14 +82,14 @@ export class ListingRoute {
 
   /** Watches the queue as the first waiter, until it has tried to claim. */
   async #claimAsFirst(slots: ConsumerSlots, waiter: Waiter, signal: AbortSignal): Promise<NamedStep> {
-    const { zk } = this.#queue
+    const { zk, directories } = this.#queue
     while (!waiter.isGone) {
       const [claims, entries] = await Promise.all([
         watchChildren(zk, this.#claims, signal),
         watchBacklog(zk, this.#entries, signal),
       ])
-      if (claims === null) await this.#makeDirectory(this.#claims, signal)
-      if (entries === null) await this.#makeDirectory(this.#entries, signal)
+      if (claims === null) await directories.create(layouts.CLAIMS_DIRECTORY, signal)
+      if (entries === null) await directories.create(layouts.ENTRIES_DIRECTORY, signal)
       if (claims === null || entries === null) continue
       const step = await this.#named.claim(this.#chooser([entries.value, claims.value], signal), slots, waiter, signal)
       if (step.finding !== 'none') return step
@@ -119,7 +103,7 @@ export class ListingRoute {
 
   /** The first choice uses the listing `first`, if there is one. */
   #chooser(first: QueueListing | Promise<QueueListing> | null, signal: AbortSignal): Chooser {
-    const { zk, path } = this.#queue
+    const { zk, path, directories } = this.#queue
     const known = this.#interruptions
     let given = first
     return async (terms) => {
@@ -130,10 +114,7 @@ export class ListingRoute {
       for (const read = new Set<string>(); ;) {
         const choice = chooseFromListing(this.#queue, listing, terms, ({ name }) => known.get(name) ?? 0)
         for (const name of known.keys()) if (index.get(name) === undefined || index.isClaimed(name)) known.delete(name)
-        if (choice.jobs.length > 0 && claims === null && read.size === 0) {
-          this.#unused.add(this.#claims)
-          await prepareClaimsDirectory(this.#queue, signal)
-        }
+        if (choice.jobs.length > 0 && claims === null && read.size === 0) await directories.prepareClaims(signal)
         const unread = terms.attemptsMax === 0 ? [] : choice.jobs.map(({ name }) => name).filter((name) => !read.has(name))
         if (unread.length === 0) return choice
         const counts = await Promise.all(unread.map((name) => interruptionsOf(zk, path, name, signal)))

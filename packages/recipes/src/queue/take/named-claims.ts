@@ -2,8 +2,8 @@
 // So does a worker whose servers have refused the leader's claims, because only these know what to do at a quota or with an odd ACL.
 
 import type { ZooKeeper } from '@tskeeper/client'
-import { type checks, layouts, queues } from '../../client-internals.ts'
-import { ensureDirectory, rootClientOf } from '../../nodes/directory.ts'
+import { type checks, queues } from '../../client-internals.ts'
+import { rootClientOf } from '../../nodes/directory.ts'
 import { unlessAborted, untilDoneOrAborted } from '../../session/cancellation.ts'
 import type { Waiter } from '../client-wait-queue.ts'
 import { parseEntryName } from '../entry-name.ts'
@@ -12,6 +12,7 @@ import type { QueueLimiter } from '../queue-limits.ts'
 import type { QueuePause } from '../queue-pause.ts'
 import type { CrashIsolation } from './crash-isolation.ts'
 import type { EntryClaimer } from './entry-claimer.ts'
+import type { QueueDirectories } from './queue-directories.ts'
 import type { SourceQueue } from './taken-entry.ts'
 import type { ConsumerSlots, Step } from './taker-states.ts'
 
@@ -23,6 +24,7 @@ export interface TakenQueue extends SourceQueue {
   readonly extension: QueueExtension
   readonly pause: QueuePause
   readonly limits: QueueLimiter
+  readonly directories: QueueDirectories
 }
 
 /** Chooses from a state of the queue that is no older than the call. */
@@ -45,18 +47,6 @@ const callsOfClient = new WeakMap<ZooKeeper, Map<string, Calls>>()
 
 /** How many of a choice's first jobs the calls that share it have tried to claim. */
 const passedOfChoice = new WeakMap<checks.queues.Choice, number>()
-/** By path on the server. */
-const creationsOfClient = new WeakMap<ZooKeeper, Map<string, Promise<unknown>>>()
-
-/** Tries to create the directory of claims, once for all concurrent calls. If that fails, the claim reports the cause. */
-export async function prepareClaimsDirectory({ zk, path, acl }: TakenQueue, signal: AbortSignal): Promise<void> {
-  const [creations, key] = [creationsOfClient.getOrInsertComputed(rootClientOf(zk), () => new Map()), zk.chroot + path]
-  const create = (): Promise<unknown> =>
-    Promise.allSettled([ensureDirectory(zk, `${path}/${layouts.CLAIMS_DIRECTORY}`, acl, signal)]).then(() =>
-      creations.delete(key),
-    )
-  await unlessAborted(signal, creations.getOrInsertComputed(key, create))
-}
 
 export class NamedClaims {
   readonly #queue: TakenQueue

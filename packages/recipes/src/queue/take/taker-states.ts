@@ -3,6 +3,7 @@
 //   state            what it does                                              what it watches
 //   asking           asks the member which jobs are free
 //   claiming         lets the leader claim, and asks again in that round trip
+//   creating         creates the directory of entries, which a line needs
 //   waiting          nothing                                                   its place in the member's line
 //   naming           claims the member's choice by name, as the fallback does
 //
@@ -13,13 +14,13 @@
 //
 //   short of quota   backs off
 //
-// The first four use the servers' extension for queues, and the next four are the fallback.
+// The first five use the servers' extension for queues, and the next four are the fallback.
 
 import type { CrashIsolation } from './crash-isolation.ts'
 import type { TakenEntry } from './taken-entry.ts'
 
 export type TakerState = ExtensionState | 'alone' | 'idle' | 'taking turns' | 'paused' | 'short of quota'
-export type ExtensionState = 'asking' | 'claiming' | 'waiting' | 'naming'
+export type ExtensionState = 'asking' | 'claiming' | 'creating' | 'waiting' | 'naming'
 
 /**
  * What a step has found.
@@ -27,13 +28,14 @@ export type ExtensionState = 'asking' | 'claiming' | 'waiting' | 'naming'
  *   free        jobs are free, besides any that it has claimed
  *   last        it has claimed jobs, and knows of no others
  *   none        no job may be claimed now
+ *   missing     the queue has no directory of entries, and the call must wait
  *   deferred    crash isolation holds all due jobs back
  *   rivals      other workers claim by name, too
  *   refused     the servers have refused the leader's claims
  *   no space    a quota, a full memory or an ACL keeps it from claiming or from waiting
  *   again       nothing, as after a lost connection
  */
-export type Finding = 'free' | 'last' | 'none' | 'deferred' | 'rivals' | 'refused' | 'paused' | 'no space' | 'again'
+export type Finding = 'free' | 'last' | 'none' | 'missing' | 'deferred' | 'rivals' | 'refused' | 'paused' | 'no space' | 'again'
 
 export interface Step {
   readonly finding: Finding
@@ -49,8 +51,9 @@ export interface ConsumerSlots {
 }
 
 const NEXT: Readonly<Record<TakerState, Partial<Record<Finding, TakerState>>>> = {
-  asking: { free: 'claiming', none: 'waiting' },
+  asking: { free: 'claiming', none: 'waiting', missing: 'creating' },
   claiming: { free: 'claiming', none: 'waiting', refused: 'naming' },
+  creating: {},
   waiting: { free: 'claiming' },
   naming: {},
   alone: { none: 'idle', rivals: 'taking turns', paused: 'paused' },
@@ -73,7 +76,7 @@ export function stateOnRoute(state: TakerState | null, hasExtension: boolean | n
 }
 
 export function usesExtension(state: TakerState): state is ExtensionState {
-  return state === 'asking' || state === 'claiming' || state === 'waiting' || state === 'naming'
+  return state === 'asking' || state === 'claiming' || state === 'creating' || state === 'waiting' || state === 'naming'
 }
 
 /** Whether a call stays in this state until the queue changes. `poll` ends there. */

@@ -1,0 +1,51 @@
+// Creates the directories that a worker needs to wait or to claim. Servers keep a container that has never had a child, so a cancelled
+// call gives them up.
+
+import type { Acl, ZooKeeper } from '@tskeeper/client'
+import { layouts } from '../../client-internals.ts'
+import { ensureDirectory, makeContainerCollectable, rootClientOf } from '../../nodes/directory.ts'
+import { unlessAborted } from '../../session/cancellation.ts'
+
+/** The creations in progress, by path on the server. A client's concurrent calls share them. */
+const creationsOfClient = new WeakMap<ZooKeeper, Map<string, Promise<void>>>()
+
+export class QueueDirectories {
+  readonly #zk: ZooKeeper
+  readonly #queue: string
+  readonly #acl: readonly Acl[]
+  /** The containers that this queue may have created since it last claimed an entry. */
+  readonly #unused = new Set<string>()
+
+  constructor(zk: ZooKeeper, queue: string, acl: readonly Acl[]) {
+    this.#zk = zk
+    this.#queue = queue
+    this.#acl = acl
+  }
+
+  /** The directory may still be missing afterwards, if the call that was creating it has failed or was cancelled. */
+  async create(name: string, signal: AbortSignal): Promise<void> {
+    const [zk, path] = [this.#zk, `${this.#queue}/${name}`]
+    const creations = creationsOfClient.getOrInsertComputed(rootClientOf(zk), () => new Map())
+    const running = creations.get(zk.chroot + path)
+    if (running !== undefined) return void (await unlessAborted(signal, Promise.allSettled([running])))
+    this.#unused.add(path)
+    const creating = ensureDirectory(zk, path, this.#acl, signal).finally(() => creations.delete(zk.chroot + path))
+    creations.set(zk.chroot + path, creating)
+    await creating
+  }
+
+  /** If this fails, the claim that follows reports the cause. */
+  async prepareClaims(signal: AbortSignal): Promise<void> {
+    await this.create(layouts.CLAIMS_DIRECTORY, signal).catch(() => signal.throwIfAborted())
+  }
+
+  noteUsed(): void {
+    if (this.#unused.size > 0) this.#unused.clear()
+  }
+
+  /** Lets the servers delete the containers that were created only for waiting. */
+  giveUp(): void {
+    for (const path of this.#unused) void makeContainerCollectable(this.#zk, path, this.#acl)
+    this.#unused.clear()
+  }
+}
