@@ -70,7 +70,7 @@ function kindProblem(
   if (mode === undefined || mode === 'ephemeral' || stat.ephemeralOwner !== 0n || ttlMs === null) return null
   const kind = isContainer ? 'container' : ttlMs > 0 ? 'ttl' : 'persistent'
   if (kind === 'ttl' && mode === 'ttl' && ttlMs !== wantedTtlMs)
-    return `ttlMs is ${wantedTtlMs}, but the existing node has a TTL of ${ttlMs} ms; delete it first, or leave out mode and ttlMs to write to it`
+    return `ttlMs is ${wantedTtlMs}, but the existing node has a TTL of ${ttlMs} ms; delete it first, or use set to keep its TTL`
   // A pin makes a container as lasting as a persistent node, and an empty one gets its pin with this value.
   if (kind === mode || (mode === 'persistent' && isContainer && !isValueUnpinned)) return null
   return `mode is '${mode}', but the existing node has the mode '${kind}'; ${MODE_ADVICE}`
