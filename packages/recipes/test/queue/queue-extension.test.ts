@@ -139,6 +139,11 @@ test('a worker without rights rejects before the queue has its first job', async
   const zk = await world.client()
   await zk.create('/closed', '', { acl: [{ perms: Perm.read, scheme: 'world', id: 'anyone' }] })
   await expect(new FifoQueue(zk, '/closed/jobs').take()).rejects.toMatchObject({ code: 'NO_AUTH' })
+  // Concurrent calls share the refusal, instead of trying one after the other.
+  const reads = vi.spyOn(internalChecks.hooksOf(zk), 'readQueue')
+  const calls = await Promise.allSettled(numbersUpTo(50).map(() => new FifoQueue(zk, '/closed/jobs').take()))
+  expect(calls).toMatchObject(calls.map(() => ({ reason: { code: 'NO_AUTH' } })))
+  expect(reads.mock.calls.length).toBeLessThanOrEqual(2 * 50)
   expect(await new FifoQueue(zk, '/closed/jobs').poll()).toBeNull()
 })
 

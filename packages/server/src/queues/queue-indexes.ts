@@ -3,6 +3,8 @@
 
 import { type Database, NodeField, type TreeChangeListener } from '@tskeeper/core'
 import type { Logger, TimerHandle } from '@tskeeper/protocol/basics'
+import { ENTRIES_DIRECTORY } from '@tskeeper/protocol/layouts'
+import { utf8Bytes } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import { namingNodes } from '../runtime/log-node-paths.ts'
 import { type EventLoop, Scheduler, TaskPriority } from '../runtime/scheduler.ts'
@@ -10,8 +12,8 @@ import type { MemoryGuard } from '../writes/memory-guard.ts'
 import { type Directory, SCAN_MAX, ServedQueue } from './served-queue.ts'
 import { WorkerLine } from './worker-line.ts'
 
-/** The approximate heap bytes of an empty index, and of a name besides twice its length. */
-const QUEUE_BYTES = 4096
+/** The approximate bytes of an empty index besides eight copies of its path, and of a name besides twice its length. */
+const QUEUE_BYTES = 8192
 const NAME_BYTES = 270
 /** An index is dropped after it has been unused this long. A large one stays longer, because its next user would wait for the build. */
 const UNUSED_MS = 120_000
@@ -97,9 +99,11 @@ export class QueueIndexes implements TreeChangeListener {
   nodeRemoved(node: number): void {
     for (const { use, directory } of this.usesOfParent(node)) {
       this.announce(use)
-      if (directory === 'queue') continue
       const { index } = use.queue
       const name = use.queue.nameOf(directory, node)
+      // No quota counts the index of a deleted queue.
+      if (directory === 'queue' && name === ENTRIES_DIRECTORY && !hasWaiters(use)) this.drop(use)
+      if (directory === 'queue') continue
       if (!(directory === 'entries' ? index.delete(name) : index.setClaim(name, false))) continue
       use.bytes -= bytesOf(name)
       this.bytes -= bytesOf(name)
@@ -131,7 +135,7 @@ export class QueueIndexes implements TreeChangeListener {
     const { runtime } = this.deps
     const nowMs = runtime.clock.monotonicMs()
     if (nowMs < (this.refusedUntilMs.get(entries) ?? 0)) return null
-    const bytes = QUEUE_BYTES + 8 * entries.length
+    const bytes = QUEUE_BYTES + 8 * utf8Bytes(entries).length
     if (!this.deps.memory.takeIndex(bytes, this.bytes)) return null
     const use: Use = { queue: new ServedQueue(tree, entries), lines: [], usedMs: nowMs, bytes }
     this.bytes += bytes
@@ -175,7 +179,7 @@ export class QueueIndexes implements TreeChangeListener {
     for (const [entries, untilMs] of this.refusedUntilMs) if (untilMs <= nowMs) this.refusedUntilMs.delete(entries)
     for (const use of this.byPath.values()) {
       const isUnused = nowMs - use.usedMs >= Math.max(UNUSED_MS, UNUSED_MS_PER_ENTRY * use.queue.index.size)
-      if (isUnused && !use.lines.some((line) => line?.hasWaiters())) this.drop(use)
+      if (isUnused && !hasWaiters(use)) this.drop(use)
     }
     this.sweeping = this.byPath.size === 0 ? null : timers.after(UNUSED_MS, () => this.sweep())
   }
@@ -202,6 +206,10 @@ export class QueueIndexes implements TreeChangeListener {
 }
 
 const NO_USES: readonly never[] = []
+
+function hasWaiters({ lines }: Use): boolean {
+  return lines.some((line) => line?.hasWaiters())
+}
 
 function bytesOf(name: string): number {
   return NAME_BYTES + 2 * name.length

@@ -186,18 +186,28 @@ test.each(['while it is built', 'when the queue grows'])(
   },
 )
 
-test('indexes take a quarter of the memory limit at most, however large the heap is', async () => {
-  const reading = { usedBytes: 0, limitBytes: 32 * MIB, limitedBy: 'memoryLimit' } as const
-  const server = await VirtualServer.start(LONG_SESSIONS, 0, undefined, { read: () => reading, heapLimitBytes: () => 4096 * MIB })
-  const [client, indexCount] = [fillQueue(server), countIndexes()]
-  // Each index counts as 12 KiB, and outlasts its queue.
-  for (const name of namesUpTo(1_200)) {
-    const queue = `/${name.padEnd(1_015, 'a')}`
-    client.write(create(queue), create(`${queue}/entries`))
-    client.read(SIZE, `${queue}/entries`)
-    client.write(remove(`${queue}/entries`), remove(queue))
-  }
-  // The guard measures every 4 MiB.
-  expect(indexCount()).toBeGreaterThan((8 * 1024) / 12 - 1)
-  expect(indexCount()).toBeLessThan((12 * 1024) / 12 + 1)
+test('the index of a deleted queue is dropped at once', async () => {
+  const indexCount = countIndexes()
+  const client = fillQueue(await VirtualServer.start({}))
+  client.read(SIZE)
+  client.write(remove(CLAIMS))
+  expect(indexCount()).toBe(1)
+  client.write(remove(ENTRIES), create(ENTRIES), put(nameOf(0)))
+  expect([indexCount(), client.read(SIZE)]).toEqual([0, 1])
 })
+
+test.each(['a'.repeat(3_000), '队'.repeat(1_000)])(
+  'indexes take a quarter of the memory limit at most, however large the heap is: path %#',
+  async (prefix) => {
+    const reading = { usedBytes: 0, limitBytes: 32 * MIB, limitedBy: 'memoryLimit' } as const
+    const meter = { read: () => reading, heapLimitBytes: () => 4096 * MIB }
+    const [client, indexCount] = [fillQueue(await VirtualServer.start(LONG_SESSIONS, 0, undefined, meter)), countIndexes()]
+    for (let count = 0; count < 500; count++) {
+      client.write(create(`/${prefix}${count}`), create(`/${prefix}${count}/entries`))
+      client.read(SIZE, `/${prefix}${count}/entries`)
+    }
+    // Each index counts as about 32 KiB, and the guard measures every 4 MiB.
+    expect(indexCount() / 32).toBeGreaterThan(7.9)
+    expect(indexCount() / 32).toBeLessThan(12.5)
+  },
+)

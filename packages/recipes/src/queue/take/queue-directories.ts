@@ -7,7 +7,7 @@ import { ensureDirectory, makeContainerCollectable, rootClientOf } from '../../n
 import { unlessAborted } from '../../session/cancellation.ts'
 
 /** The creations in progress, by path on the server. A client's concurrent calls share them. */
-const creationsOfClient = new WeakMap<ZooKeeper, Map<string, Promise<void>>>()
+const creationsOfClient = new WeakMap<ZooKeeper, Map<string, Promise<unknown>>>()
 
 export class QueueDirectories {
   readonly #zk: ZooKeeper
@@ -22,16 +22,19 @@ export class QueueDirectories {
     this.#acl = acl
   }
 
-  /** The directory may still be missing afterwards, if the call that was creating it has failed or was cancelled. */
+  /** The directory may still be missing afterwards, if the call that was creating it was cancelled. */
   async create(name: string, signal: AbortSignal): Promise<void> {
     const [zk, path] = [this.#zk, `${this.#queue}/${name}`]
     const creations = creationsOfClient.getOrInsertComputed(rootClientOf(zk), () => new Map())
     const running = creations.get(zk.chroot + path)
-    if (running !== undefined) return void (await unlessAborted(signal, Promise.allSettled([running])))
+    if (running !== undefined) return void (await unlessAborted(signal, running))
     this.#unused.add(path)
-    const creating = ensureDirectory(zk, path, this.#acl, signal).finally(() => creations.delete(zk.chroot + path))
+    const creating = ensureDirectory(zk, path, this.#acl, signal)
+      .catch((error: unknown) => signal.aborted || Promise.reject(error))
+      .finally(() => creations.delete(zk.chroot + path))
     creations.set(zk.chroot + path, creating)
     await creating
+    signal.throwIfAborted()
   }
 
   /** If this fails, the claim that follows reports the cause. */
