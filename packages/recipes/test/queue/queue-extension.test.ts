@@ -147,6 +147,16 @@ test('a worker without rights rejects before the queue has its first job', async
   expect(await new FifoQueue(zk, '/closed/jobs').poll()).toBeNull()
 })
 
+test("a worker does not share the refusal of another worker's ACL", async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const wrong = new FifoQueue(zk, PATH, { acl: [{ perms: Perm.all, scheme: 'auth', id: '' }] })
+  const [refused, taking] = [wrong.take(), new FifoQueue(zk, PATH).take()]
+  await expect(refused).rejects.toMatchObject({ code: 'INVALID_ACL' })
+  const [path] = await fill(zk, ['job'])
+  expect((await taking).path).toBe(path)
+})
+
 test('an idle worker shows that its path is a queue, although another one lies below it', async () => {
   await using world = await World.start()
   const [zk, stop] = [await world.client(), new AbortController()]

@@ -38,8 +38,8 @@ const MARGIN_BYTES = 4 * CREDIT_MAX
 const WATCH_BYTES_MIN = MIB
 /** The fraction of the JavaScript heap that ACLs and quotas may use. */
 const ACL_HEAP_SHARE_MAX = 1 / 3
-/** The fraction of the JavaScript heap, and of the memory limit, that the indexes of queues may use. */
-const INDEX_SHARE_MAX = 1 / 4
+/** The fraction of the JavaScript heap that the indexes of queues may use. */
+const INDEX_HEAP_SHARE_MAX = 1 / 4
 /** The maximum and minimum fractions of the memory limit for caching recent transactions. The minimum applies even if memory is full. */
 const WINDOW_SHARE_MAX = 0.1
 const WINDOW_SHARE_MIN = 0.01
@@ -128,15 +128,13 @@ export class MemoryGuard implements MemoryHeadroom, RequestMemory {
     return false
   }
 
-  /** Like `takeAcl`, for the index of a queue. Clients can do without one, so it leaves the last free memory to data, and logs nothing. */
+  /** Like `takeAcl`, for the index of a queue. Clients can do without one, and no quota counts it, so indexes leave as much free as they take. */
   takeIndex(bytes: number, heldBytes: number): boolean {
-    if (heldBytes + bytes > INDEX_SHARE_MAX * this.heapLimitBytes) return false
+    if (heldBytes + bytes > INDEX_HEAP_SHARE_MAX * this.heapLimitBytes) return false
     this.dataCredit -= bytes
     this.indexCredit -= bytes
     if (this.indexCredit >= 0 && !this.isFull) return true
-    if (this.isFull) return false
-    const { level } = this.measure(({ freeBytes }) => freeBytes, MARGIN_BYTES)
-    if (level.freeBytes < MARGIN_BYTES || heldBytes + bytes > INDEX_SHARE_MAX * level.limitBytes) return false
+    if (this.isFull || this.measure(({ freeBytes }) => freeBytes - heldBytes, MARGIN_BYTES).bytes < MARGIN_BYTES) return false
     this.indexCredit = CREDIT_MAX
     return true
   }

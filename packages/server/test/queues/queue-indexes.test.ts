@@ -197,9 +197,10 @@ test('the index of a deleted queue is dropped at once', async () => {
 })
 
 test.each(['a'.repeat(3_000), '队'.repeat(1_000)])(
-  'indexes take a quarter of the memory limit at most, however large the heap is: path %#',
+  'indexes leave as much memory free as they take, however large the heap is: path %#',
   async (prefix) => {
-    const reading = { usedBytes: 0, limitBytes: 32 * MIB, limitedBy: 'memoryLimit' } as const
+    // Beside the reserve and the guard's margin, 8 MiB are free.
+    const reading = { usedBytes: 24 * MIB, limitBytes: 64 * MIB, limitedBy: 'memoryLimit' } as const
     const meter = { read: () => reading, heapLimitBytes: () => 4096 * MIB }
     const [client, indexCount] = [fillQueue(await VirtualServer.start(LONG_SESSIONS, 0, undefined, meter)), countIndexes()]
     for (let count = 0; count < 500; count++) {

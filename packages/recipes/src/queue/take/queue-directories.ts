@@ -6,7 +6,7 @@ import { layouts } from '../../client-internals.ts'
 import { ensureDirectory, makeContainerCollectable, rootClientOf } from '../../nodes/directory.ts'
 import { unlessAborted } from '../../session/cancellation.ts'
 
-/** The creations in progress, by path on the server. A client's concurrent calls share them. */
+/** The creations in progress, by path on the server and ACL. A client's concurrent calls share them. */
 const creationsOfClient = new WeakMap<ZooKeeper, Map<string, Promise<unknown>>>()
 
 export class QueueDirectories {
@@ -26,13 +26,14 @@ export class QueueDirectories {
   async create(name: string, signal: AbortSignal): Promise<void> {
     const [zk, path] = [this.#zk, `${this.#queue}/${name}`]
     const creations = creationsOfClient.getOrInsertComputed(rootClientOf(zk), () => new Map())
-    const running = creations.get(zk.chroot + path)
+    const key = JSON.stringify([zk.chroot + path, this.#acl])
+    const running = creations.get(key)
     if (running !== undefined) return void (await unlessAborted(signal, running))
     this.#unused.add(path)
     const creating = ensureDirectory(zk, path, this.#acl, signal)
       .catch((error: unknown) => signal.aborted || Promise.reject(error))
-      .finally(() => creations.delete(zk.chroot + path))
-    creations.set(zk.chroot + path, creating)
+      .finally(() => creations.delete(key))
+    creations.set(key, creating)
     await creating
     signal.throwIfAborted()
   }
