@@ -89,7 +89,8 @@ class Trial {
   private readonly cancels = new Map<string, bigint>()
   /** By fencing token, what `acknowledge` has told its caller. An unknown outcome is left out. */
   private readonly verdicts = new Map<bigint, { readonly job: string; readonly isCommitted: boolean }>()
-  private readonly counts = { full: 0, unknown: 0 }
+  /** How often the run has met the rare cases. */
+  readonly counts = { full: 0, unknown: 0, cancelled: 0 }
   private readonly lastStage = Promise.withResolvers<void>()
   private hasFaults = true
 
@@ -125,10 +126,9 @@ class Trial {
       if (isCommitted !== committedTokens.has(token))
         fail(`the acknowledgement of ${job} has ${isCommitted ? 'resolved without a commit' : 'rejected after its commit'}`)
     if (unfinished.length > 0) fail(`${unfinished.join(', ')} did not finish`)
-    let cancelledCount = 0
     for (const [job, { zxid, sessionId }] of ends) {
       const isCancelled = this.operatorSessions.has(sessionId)
-      cancelledCount += Number(isCancelled)
+      this.counts.cancelled += Number(isCancelled)
       expect(commits.get(job) ?? [], `the counter of ${job}`).toEqual(isCancelled ? [] : [zxid])
       for (const next of successorsOf(job)) {
         if (!next.job.startsWith('digest'))
@@ -138,7 +138,6 @@ class Trial {
     }
     for (const [job, zxid] of this.cancels) if ((ends.get(job)?.zxid ?? 0) > zxid) fail(`${job} has outlived its cancel`)
     expect(commits.size).toBeGreaterThan(2 * DOCUMENT_COUNT)
-    expect(Math.min(cancelledCount, this.counts.full, this.counts.unknown)).toBeGreaterThan(0)
     expect(this.site.leaders.length).toBeGreaterThan(1)
   }
 
@@ -239,7 +238,11 @@ function counterOf(job: string): string {
 test.each(ALL_ROUTES.flatMap((route) => SEEDS.map((seed) => [route, seed] as const)))(
   "through all faults a job's writes commit once, or not at all if it is cancelled: %s, seed %i",
   { timeout: 120_000 },
-  (route, seed) => new Trial(seed, route).run(),
+  async (route, seed) => {
+    const trial = new Trial(seed, route)
+    await trial.run()
+    expect(Math.min(...Object.values(trial.counts))).toBeGreaterThan(0)
+  },
 )
 
 /** Makes the attached puts before the acknowledgement, as a handler would. */
