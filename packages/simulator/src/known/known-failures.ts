@@ -18,6 +18,7 @@ import {
   isCallBackAwaited,
   isCutOffCopyAwaited,
   isDataBehindEmptyWinner,
+  isFavouredServerMute,
   isListOnlyOnEmptyServers,
   isNewVoterAhead,
   isOldAddressAwaited,
@@ -128,6 +129,15 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     sign: isOldAddressAwaited,
     manual: 'may first wait 5 s for the old address',
     example: 'voter-returns-at-a-new-address.json',
+  },
+  {
+    kind: 'scenario',
+    cause:
+      'the server that an oracle favours does not lead alone after it has heard a better vote from a partner that it cannot reach',
+    invariants: ['a healthy quorum serves'],
+    sign: isFavouredServerMute,
+    manual: "while one hears the other's votes, but cannot reach it",
+    example: 'oracle-with-a-one-way-partition.json',
   },
   {
     kind: 'schedule',

@@ -46,6 +46,17 @@ export function isOldAddressAwaited({ scenario, network, nodes }: ScenarioEnd): 
   })
 }
 
+/** Two voters have no leader. The one that the oracle favours still hears the other, but cannot reach it. */
+export function isFavouredServerMute({ scenario, network, nodes }: ScenarioEnd): boolean {
+  const voters = nodes.slice(0, scenario.voterCount)
+  const favoured = voters.find(({ id }) => id === scenario.settings?.favouredServer)
+  const other = voters.find((node) => node !== favoured)
+  if (favoured === undefined || other === undefined) return false
+  const [from, to] = [favoured.machine.address, other.machine.address]
+  const haveNoLeader = voters.every(({ machine, server }) => machine.isUp && server?.mode !== 'leader')
+  return haveNoLeader && network.isCut(from, to) && !network.isCut(to, from)
+}
+
 /** Without early failover, two winners are waiting, and no quorum is joining either of them. */
 export function hasTwoWinners({ servers, settings }: ConsensusEnsemble): boolean {
   const winners = servers.filter(({ member }) => member?.leading && !member.isServing)
