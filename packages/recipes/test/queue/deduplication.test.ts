@@ -114,8 +114,7 @@ test.each([false, true])('a batch with and without keys keeps its order and its 
   const [paths] = await Promise.all([Promise.all('a-b-ab-c'.split('').map(put)), isLost && world.proxy.loseReplyTo(Opcode.multi)])
   const texts = await Promise.all(paths.map(async (path) => decodeText((await zk.get(path ?? '')).data)))
   expect(texts.join(' ')).toBe('old 1 2 3 old 2 6 7')
-  // One after the other, because concurrent calls may get the first jobs in any order.
-  const entries = await Array.fromAsync(paths, () => queue.poll())
+  const entries = await Promise.all(paths.map(() => queue.poll()))
   expect(entries.map((entry) => entry && decodeText(entry.data))).toEqual(['old', '1', '2', '3', '6', '7', null, null])
 })
 

@@ -524,3 +524,14 @@ test('a take that is cancelled during a shared read leaves the head of the queue
   await expect(cancelled).rejects.toMatchObject({ code: 'ABORTED' })
   expect(textOf(await taken)).toBe('first')
 })
+
+test('concurrent polls get the jobs in the order of their calls, also while the first creates the directory of claims', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  for (let round = 0; round < 20; round++) {
+    const queue = new FifoQueue(zk, `${PATH}-${round}`)
+    for (const job of 'abc') await queue.put(job)
+    const entries = await Promise.all([1, 2, 3, 4].map(() => queue.poll()))
+    expect(entries.map((entry) => entry && decodeText(entry.data))).toEqual(['a', 'b', 'c', null])
+  }
+})

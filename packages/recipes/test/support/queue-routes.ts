@@ -38,7 +38,9 @@ export async function idleTake(zk: ZooKeeper, queue: TakeSide & { path: string }
   const [before, looks] = [await waiters(), recordLooks(zk)]
   const taking = queue.take()
   await until(
-    async () => looks().some(({ jobs }) => jobs.length === 0) || (await waiters()).some((name) => !before.includes(name)),
+    async () =>
+      looks().some(({ jobs, isMissing }) => jobs.length === 0 && !isMissing) ||
+      (await waiters()).some((name) => !before.includes(name)),
   )
   return { taking }
 }

@@ -115,6 +115,8 @@ export class ListingRoute {
         const choice = chooseFromListing(this.#queue, listing, terms, ({ name }) => known.get(name) ?? 0)
         for (const name of known.keys()) if (index.get(name) === undefined || index.isClaimed(name)) known.delete(name)
         if (choice.jobs.length > 0 && claims === null && read.size === 0) await directories.prepareClaims(signal)
+        // A later call may see the directory before the call that creates it has its reply, and must not overtake that one.
+        else if (directories.prepared !== null) await unlessAborted(signal, directories.prepared)
         const unread = terms.attemptsMax === 0 ? [] : choice.jobs.map(({ name }) => name).filter((name) => !read.has(name))
         if (unread.length === 0) return choice
         const counts = await Promise.all(unread.map((name) => interruptionsOf(zk, path, name, signal)))

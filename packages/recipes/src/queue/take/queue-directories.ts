@@ -10,6 +10,8 @@ import { unlessAborted } from '../../session/cancellation.ts'
 const creationsOfClient = new WeakMap<ZooKeeper, Map<string, Promise<unknown>>>()
 
 export class QueueDirectories {
+  /** Resolves when the last `prepareClaims` has settled, and is null from then on. */
+  prepared: Promise<unknown> | null = null
   readonly #zk: ZooKeeper
   readonly #queue: string
   readonly #acl: readonly Acl[]
@@ -26,21 +28,23 @@ export class QueueDirectories {
   async create(name: string, signal: AbortSignal): Promise<void> {
     const [zk, path] = [this.#zk, `${this.#queue}/${name}`]
     const creations = creationsOfClient.getOrInsertComputed(rootClientOf(zk), () => new Map())
-    const key = JSON.stringify([zk.chroot + path, this.#acl])
-    const running = creations.get(key)
-    if (running !== undefined) return void (await unlessAborted(signal, running))
-    this.#unused.add(path)
-    const creating = ensureDirectory(zk, path, this.#acl, signal)
-      .catch((error: unknown) => signal.aborted || Promise.reject(error))
-      .finally(() => creations.delete(key))
-    creations.set(key, creating)
-    await creating
-    signal.throwIfAborted()
+    const create = (key: string): Promise<unknown> => {
+      this.#unused.add(path)
+      return ensureDirectory(zk, path, this.#acl, signal)
+        .catch((error: unknown) => signal.aborted || Promise.reject(error))
+        .finally(() => creations.delete(key))
+    }
+    await unlessAborted(signal, creations.getOrInsertComputed(JSON.stringify([zk.chroot + path, this.#acl]), create))
   }
 
-  /** If this fails, the claim that follows reports the cause. */
-  async prepareClaims(signal: AbortSignal): Promise<void> {
-    await this.create(layouts.CLAIMS_DIRECTORY, signal).catch(() => signal.throwIfAborted())
+  /** If the creation fails, the claim that follows reports the cause. */
+  prepareClaims(signal: AbortSignal): Promise<void> {
+    const preparing = this.create(layouts.CLAIMS_DIRECTORY, signal).catch(() => signal.throwIfAborted())
+    const prepared: Promise<unknown> = Promise.allSettled([preparing]).then(
+      () => this.prepared === prepared && (this.prepared = null),
+    )
+    this.prepared = prepared
+    return preparing
   }
 
   noteUsed(): void {
