@@ -245,7 +245,8 @@ test('a paused leader comes before the election that it causes', async () => {
   await ensemble.process(leader).freeze()
   const frozenMs = Date.now()
   await ensemble.whenServing(ensemble.ids.filter((id) => id !== leader))
-  await until(() => Date.now() - frozenMs > 3000, 'the pause is long enough for the journal')
+  // The journal shortens a pause by up to a second, so leave that much room.
+  await until(() => Date.now() - frozenMs > 4000, 'the pause is long enough for the journal')
   ensemble.process(leader).thaw()
   await ensemble.whenServing()
   await stage.open('#/timeline')
@@ -253,8 +254,9 @@ test('a paused leader comes before the election that it causes', async () => {
   const pause = events.findIndex(
     (event) => event.type === 'paused' && event.servers[0] === leader && (event.toMs ?? 0) > frozenMs + 3000,
   )
+  expect(pause, JSON.stringify(events)).not.toBe(-1)
   // The newest event is the first.
-  const effects = events.slice(0, Math.max(pause, 0)).filter(({ type }) => type === 'elected' || type === 'no leader')
+  const effects = events.slice(0, pause).filter(({ type }) => type === 'elected' || type === 'no leader')
   const earlier = events
     .slice(pause + 1)
     .filter(({ type, timeMs }) => type !== 'paused' && type !== 'slow disk' && timeMs > frozenMs)
