@@ -525,7 +525,7 @@ test('a take that is cancelled during a shared read leaves the head of the queue
   expect(textOf(await taken)).toBe('first')
 })
 
-test('concurrent polls get the jobs in the order of their calls, also while the first creates the directory of claims', async () => {
+test('simultaneous polls of one queue object keep their order while the first creates the directory of claims', async () => {
   await using world = await World.start()
   const zk = await world.client()
   for (let round = 0; round < 20; round++) {
