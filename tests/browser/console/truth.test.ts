@@ -245,12 +245,15 @@ test('a paused leader comes before the election that it causes', async () => {
   await ensemble.process(leader).freeze()
   const frozenMs = Date.now()
   await ensemble.whenServing(ensemble.ids.filter((id) => id !== leader))
-  // The journal shortens a pause by up to a second, so leave that much room.
-  await until(() => Date.now() - frozenMs > 4000, 'the pause is long enough for the journal')
+  await until(() => Date.now() - frozenMs > 3000, 'the pause is long enough for the journal')
   ensemble.process(leader).thaw()
   await ensemble.whenServing()
   await stage.open('#/timeline')
-  const { events } = await page.evaluate(async () => (await (await fetch('api/timeline?spanMs=3600000')).json()) as TimelineReply)
+  const readTimeline = () =>
+    page.evaluate(async () => (await (await fetch('api/timeline?spanMs=3600000')).json()) as TimelineReply)
+  // The console reuses its last survey for some seconds, in which the leader may still hang.
+  await until(async () => (await readTimeline()).absent.length === 0, 'the timeline has the journals of all members')
+  const { events } = await readTimeline()
   const pause = events.findIndex(
     (event) => event.type === 'paused' && event.servers[0] === leader && (event.toMs ?? 0) > frozenMs + 3000,
   )
