@@ -16,6 +16,8 @@ const NAMES = Number(process.env['TSKEEPER_NAMES'] ?? 120)
 const AT_ONCE = NAMES < 10_000 ? 8 : 64
 /** A client keeps receipts in this many queues. */
 const RECEIPTS_MAX = 64
+/** A client remembers this many semaphores as contended. */
+const CONTENDED_MAX = 1_000
 /** A client removes abandoned watches from time to time, and less often the more watches are in use. */
 const WATCHES_MAX = 16 + 4 * AT_ONCE
 const SETTLED = { timeout: 20_000 + NAMES, interval: 20 }
@@ -226,5 +228,6 @@ test('the clients remember only a bounded number of those names', SNAPSHOT, asyn
     recipe,
     kept: [...paths].filter((path) => path.startsWith(`/${recipe}/`)).length,
   }))
-  expect(counts.filter(({ kept }) => kept > RECEIPTS_MAX + WATCHES_MAX)).toEqual([])
+  const keptMax = (recipe: string): number => (recipe === 'Semaphore' ? CONTENDED_MAX : RECEIPTS_MAX + WATCHES_MAX)
+  expect(counts.filter(({ recipe, kept }) => kept > keptMax(recipe))).toEqual([])
 })

@@ -134,6 +134,28 @@ leaderTest('cancelled calls give up their one watch on the server, and the direc
   expect([await world.watchCount(), await zk.exists(`${PATH}/entries`)]).toMatchObject([0, { numChildren: 0, cversion: 2 }])
 })
 
+leaderTest('a call that is cancelled after any of its looks, or during one, leaves no watch', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const hooks = internalChecks.hooksOf(zk)
+  const readQueue = hooks.readQueue.bind(hooks)
+  for (const moment of ['during', 'after'])
+    for (const lookCount of [1, 2]) {
+      let left = lookCount
+      const stop = new AbortController()
+      vi.spyOn(hooks, 'readQueue').mockImplementation((...given) => {
+        const reading = readQueue(...given)
+        if (--left !== 0) return reading
+        if (moment === 'during') stop.abort()
+        return reading.finally(() => stop.abort())
+      })
+      const taking = new FifoQueue(zk, `${PATH}-${moment}-${lookCount}`).take({ signal: stop.signal })
+      await expect(taking).rejects.toMatchObject({ code: 'ABORTED' })
+      await zk.sync()
+      expect(await world.watchCount(), `${moment} look ${lookCount}`).toBe(0)
+    }
+})
+
 test('a worker without rights rejects before the queue has its first job', async () => {
   await using world = await World.start()
   const zk = await world.client()

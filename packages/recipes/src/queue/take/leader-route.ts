@@ -82,9 +82,10 @@ export class LeaderRoute {
     try {
       const { entries, wonCount } = await this.#claimer.claimFromLeader(terms, look, signal)
       const finding = this.#note(outlook, slots, place)
+      // With a claim, the look has not joined the line.
+      if (wonCount > 0 && place !== null) place.mayHaveJoined = false
       const held = await this.#claimer.stillHeld(entries, signal)
       if (held.length > 0) return { finding: finding === 'free' ? finding : 'last', entries: held }
-      // With a claim, the look has not joined the line.
       return { finding: wonCount > 0 ? 'again' : finding }
     } catch (error) {
       if (!(error instanceof TransactionError) && !isZooKeeperError(error, 'MARSHALLING_ERROR')) throw error
@@ -96,6 +97,7 @@ export class LeaderRoute {
 
   #note(outlook: Outlook | null, { isolation }: ConsumerSlots, place: LinePlace | null): Finding {
     this.#outlook = outlook
+    if (place !== null) place.mayHaveJoined = outlook?.isMissing === false && outlook.jobs.length + outlook.deferred.length === 0
     if (outlook === null) return 'again'
     const { jobs, deferred, size, hasInvalidLimits } = outlook
     this.#queue.terms.backlogSize = size

@@ -13,7 +13,9 @@ interface Line {
   unwoken: IteratorObject<LinePlace>
   /** Null unless the client listens for the member's event. */
   stopListening: ((isLeaving: boolean) => void) | null
-  /** Whether the member may have a place for this client. */
+  /** Whether a call has waited since the member's last event, so that the member keeps a place for this client. */
+  isKnown: boolean
+  /** Whether the member may have one from a look whose call has not waited, as after a cancel. */
   mayBeKnown: boolean
 }
 
@@ -23,6 +25,8 @@ const linesOfClient = new WeakMap<ZooKeeper, Map<string, Line>>()
 export class LinePlace implements Disposable {
   /** Whether the last look has found more jobs than this call takes. */
   seesMore = false
+  /** True from a look until its answer shows that it has not joined the member's line. */
+  mayHaveJoined = false
   readonly #zk: ZooKeeper
   readonly #path: string
   #line: Line | null = null
@@ -38,12 +42,21 @@ export class LinePlace implements Disposable {
   /** Call it before a look that may join the member's line, because the event can directly follow the reply. */
   listen(): void {
     const lines = linesOfClient.getOrInsertComputed(rootClientOf(this.#zk), () => new Map())
-    const fresh = (): Line => ({ places: new Set(), unwoken: [].values(), stopListening: null, mayBeKnown: false })
+    const fresh = (): Line => ({
+      places: new Set(),
+      unwoken: [].values(),
+      stopListening: null,
+      isKnown: false,
+      mayBeKnown: false,
+    })
     const line = (this.#line ??= lines.getOrInsertComputed(this.#zk.chroot + this.#path, fresh))
     line.unwoken = line.places.add(this).values()
+    line.mayBeKnown ||= this.mayHaveJoined
+    this.mayHaveJoined = true
     this.#wokenBy = null
     line.stopListening ??= checks.hooksOf(this.#zk).listenInLine(this.#path, () => {
       line.stopListening = null
+      line.isKnown = false
       line.mayBeKnown = false
       LinePlace.#wake(line, 1, 'member')
     })
@@ -52,7 +65,8 @@ export class LinePlace implements Disposable {
   /** Returns true if the member has woken this call, and false if it should only look again. */
   async wait(delayMs: number, signal: AbortSignal): Promise<boolean> {
     if (this.#wokenBy === null) {
-      if (this.#line !== null) this.#line.mayBeKnown = true
+      if (this.#line !== null) this.#line.isKnown = true
+      this.mayHaveJoined = false
       await settlesWithin(this.#zk, delayMs, [new Promise((resolve) => (this.#onWake = resolve))], signal)
     }
     return this.#wokenBy === 'member'
@@ -63,11 +77,13 @@ export class LinePlace implements Disposable {
     if (line === null) return
     this.#line = null
     line.places.delete(this)
+    line.mayBeKnown ||= this.mayHaveJoined
+    this.mayHaveJoined = false
     // While the member keeps the client's place, the others need not look.
-    if (line.places.size > 0 && (!line.mayBeKnown || this.#wokenBy !== null || this.seesMore))
+    if (line.places.size > 0 && (!line.isKnown || this.#wokenBy !== null || this.seesMore))
       LinePlace.#wake(line, this.seesMore ? 2 : 1, 'neighbour')
     if (line.places.size > 0) return
-    line.stopListening?.(line.mayBeKnown)
+    line.stopListening?.(line.isKnown || line.mayBeKnown)
     linesOfClient.get(rootClientOf(this.#zk))?.delete(this.#zk.chroot + this.#path)
   }
 
