@@ -156,6 +156,31 @@ leaderTest('a call that is cancelled after any of its looks, or during one, leav
     }
 })
 
+leaderTest("a call whose look is followed by another call's event joins the line again when that one leaves", async () => {
+  await using world = await World.start()
+  const [zk, producer] = [await world.client(), new FifoQueue(await world.client(), PATH)]
+  const [queue, hooks] = [new FifoQueue(zk, PATH), internalChecks.hooksOf(zk)]
+  const { taking: first } = await idleTake(zk, queue)
+  await zk.sync()
+  const [readQueue, claimJobs] = [hooks.readQueue.bind(hooks), hooks.claimJobs.bind(hooks)]
+  const woken = Promise.withResolvers<void>()
+  vi.spyOn(hooks, 'claimJobs').mockImplementationOnce((...given) => (woken.resolve(), claimJobs(...given)))
+  // The second call learns its look's answer only after the event, as if both had come in one packet.
+  vi.mocked(hooks.readQueue).mockRestore()
+  vi.spyOn(hooks, 'readQueue').mockImplementationOnce(async (...given) => {
+    const reading = await readQueue(...given)
+    void producer.put('first')
+    return await woken.promise.then(() => reading)
+  })
+  const second = queue.take()
+  expect((await first).signal.aborted).toBe(false)
+  for (let count = 0; count < 3; count++) await zk.sync()
+  // The first call's claim has the other watch.
+  expect(await world.watchCount()).toBe(2)
+  const path = await producer.put('second')
+  expect((await second).path).toBe(path)
+})
+
 test('a worker without rights rejects before the queue has its first job', async () => {
   await using world = await World.start()
   const zk = await world.client()

@@ -33,6 +33,8 @@ export class LinePlace implements Disposable {
   /** Who has woken the call since its last look. */
   #wokenBy: 'member' | 'neighbour' | null = null
   #onWake: () => void = () => {}
+  /** The line's `stopListening` at the last look. */
+  #listening: Line['stopListening'] = null
 
   constructor(zk: ZooKeeper, queue: string, isRankTime: boolean) {
     this.#zk = zk
@@ -54,7 +56,7 @@ export class LinePlace implements Disposable {
     line.mayBeKnown ||= this.mayHaveJoined
     this.mayHaveJoined = true
     this.#wokenBy = null
-    line.stopListening ??= checks.hooksOf(this.#zk).listenInLine(this.#path, () => {
+    this.#listening = line.stopListening ??= checks.hooksOf(this.#zk).listenInLine(this.#path, () => {
       line.stopListening = null
       line.isKnown = false
       line.mayBeKnown = false
@@ -65,8 +67,11 @@ export class LinePlace implements Disposable {
   /** Returns true if the member has woken this call, and false if it should only look again. */
   async wait(delayMs: number, signal: AbortSignal): Promise<boolean> {
     if (this.#wokenBy === null) {
-      if (this.#line !== null) this.#line.isKnown = true
-      this.mayHaveJoined = false
+      // An event since the look may have ended the place. The call that it has woken then wakes this one when it leaves.
+      if (this.#line !== null && this.#line.stopListening === this.#listening) {
+        this.#line.isKnown = true
+        this.mayHaveJoined = false
+      }
       await settlesWithin(this.#zk, delayMs, [new Promise((resolve) => (this.#onWake = resolve))], signal)
     }
     return this.#wokenBy === 'member'
