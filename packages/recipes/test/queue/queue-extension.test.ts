@@ -166,7 +166,7 @@ leaderTest("a call whose look is followed by another call's event joins the line
   const woken = Promise.withResolvers<void>()
   vi.spyOn(hooks, 'claimJobs').mockImplementationOnce((...given) => (woken.resolve(), claimJobs(...given)))
   // The second call learns its look's answer only after the event, as if both had come in one packet.
-  vi.mocked(hooks.readQueue).mockRestore()
+  vi.spyOn(hooks, 'readQueue').mockRestore()
   vi.spyOn(hooks, 'readQueue').mockImplementationOnce(async (...given) => {
     const reading = await readQueue(...given)
     void producer.put('first')
