@@ -13,7 +13,7 @@ interface Line {
   unwoken: IteratorObject<LinePlace>
   /** Null unless the client listens for the member's event. */
   stopListening: ((isLeaving: boolean) => void) | null
-  /** Whether a call has waited since the member's last event, so that the member keeps a place for this client. */
+  /** Whether a call has looked and begun to wait since the member's last event, so that the member keeps a place for this client. */
   isKnown: boolean
   /** Whether the member may have one from a look whose call has not waited, as after a cancel. */
   mayBeKnown: boolean
