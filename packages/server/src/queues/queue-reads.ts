@@ -115,8 +115,9 @@ function look(
   read: Look,
 ): Omit<Outlook, 'held' | 'hasClaimsDirectory'> {
   const line = queues.lineOf(queue, read.terms.isRankTime, connection)
-  const { jobs, deferred } = chooseJobs(queue.known(queue), line.room(), { ...read.terms, accepted: null })
-  line.noteLook(connection, read.waits && jobs.length + deferred.length === 0 ? read.terms : null)
+  const room = line.room()
+  const { jobs, deferred, nextMs } = chooseJobs(queue.known(queue), room, { ...read.terms, accepted: null })
+  line.noteLook(connection, read.waits && jobs.length + deferred.length === 0 ? read.terms : null, room, nextMs)
   const hasInvalidLimits = queue.find(queue, 'queue', LIMITS_NODE) !== 0 && queue.settings(queue, 0).limits === null
   return { jobs, deferred, size: queue.index.size, isMissing: false, hasInvalidLimits }
 }

@@ -65,14 +65,16 @@ export class WorkerLine {
     return roomOf({ ...settings, nowMs: Math.max(settings.nowMs, mtimeMs + nowMs - this.written.seenMs) })
   }
 
-  /** Records a look. With `terms`, the worker joins the line, or keeps its place there. */
-  noteLook(connection: ClientConnection, terms: WorkerTerms | null): void {
+  /** Records a look, with the room and the next due time that it has seen. With `terms`, the worker joins the line, or keeps its place. */
+  noteLook(connection: ClientConnection, terms: WorkerTerms | null, room: Room, nextMs: number): void {
     const wasPromised = this.promised.delete(connection)
     if (terms !== null) {
       if (!this.isWaiting(connection)) this.waiters.delete(connection)
       this.watches.addChild(connection, this.path, 0, this.path.bytes.length, WATCH_STANDARD)
       const offsetMs = terms.nowMs - this.runtime.clock.monotonicMs()
       this.waiters.set(connection, { count: Math.max(1, terms.count), offsetMs, changeCount: this.changeCount })
+      // That time may pass before the next check, which would see a free job but no change.
+      this.setAlarm(this.waitMsOf(room, nextMs - terms.nowMs))
     }
     if (terms !== null || wasPromised) this.checkSoon()
   }
@@ -134,7 +136,7 @@ export class WorkerLine {
     const { jobs, nextMs } = chooseJobs(queue.known(queue), room, terms)
     const dueTimes = jobs.flatMap(({ name }) => queue.index.get(name) ?? []).map((entry) => dueMs(entry, isRankTime))
     const firstDueMs = Math.min(...dueTimes)
-    let waitMs = room.count > 0 ? nextMs - fastestMs : queue.index.free.size > 0 ? room.waitMs : Number.POSITIVE_INFINITY
+    let waitMs = this.waitMsOf(room, nextMs - fastestMs)
     let wantedCount = this.promised.values().reduce((rest, count) => rest - count, jobs.length)
     let hasOthers = false
     for (const [connection, { count, offsetMs, changeCount }] of jobs.length === 0 ? [] : waiters) {
@@ -155,6 +157,11 @@ export class WorkerLine {
       this.waveCount = 0
       this.promised.clear()
     }
+  }
+
+  /** When time alone frees another job. The next delay ends in `delayMs`. */
+  private waitMsOf(room: Room, delayMs: number): number {
+    return room.count > 0 ? delayMs : this.queue.index.free.size > 0 ? room.waitMs : Number.POSITIVE_INFINITY
   }
 
   private nextWave(): void {

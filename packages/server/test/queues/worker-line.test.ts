@@ -1,6 +1,7 @@
 import { linePathOf } from '@tskeeper/protocol/queues'
 import { ErrorCode, Op, WatcherType } from '@tskeeper/protocol/server'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { WorkerLine } from '../../src/queues/worker-line.ts'
 import { bareRequest, VirtualServer } from '../requests/virtual-server.ts'
 import {
   CLAIMS,
@@ -94,3 +95,28 @@ test.each(['a pause', 'a maximum', 'a rate', 'a delay'])('a worker sleeps throug
   else server.advance(1)
   expect([eventsOf(workers), client.claim({ nowMs: server.time.nowMs() })]).toEqual([[1, 0], [name]])
 })
+
+const TIMED_CAUSES = ['a timed pause', 'a rate', 'a delay']
+
+test.each(TIMED_CAUSES.flatMap((cause) => [0, 1, 2, 3, 50].map((lagMs) => [cause, lagMs] as const)))(
+  'a worker that looks 2 ms before the end of %s is woken, if the line is next checked %i ms later',
+  async (cause, lagMs) => {
+    const server = await VirtualServer.start(LONG_SESSIONS)
+    const name = cause === 'a delay' ? `retry-0-${server.time.nowMs() + 5_000}-${nameOf(1)}` : nameOf(1)
+    const client = fillQueue(server, [nameOf(0), name])
+    const limits = cause === 'a rate' ? { rate: { count: 1, windowMs: 5_000 } } : { runningMax: 9 }
+    client.write(create('/q/_tskeeper_limits', JSON.stringify(limits)), create('/q/_tskeeper_admissions'))
+    client.claim()
+    if (cause === 'a timed pause') client.write(create('/q/_tskeeper_paused_for', '5000'))
+    server.advance(4_998)
+    // Virtual time stands still within a turn, but real time does not.
+    const line = WorkerLine.prototype as unknown as { check(leastCount: number): void }
+    using _ = vi.spyOn(line, 'check').mockImplementationOnce(function (this: typeof line, leastCount) {
+      server.time.advance(lagMs)
+      this.check(leastCount)
+    })
+    const workers = lineUp(server, 1)
+    server.advance(2)
+    expect(eventsOf(workers)).toEqual([1])
+  },
+)
