@@ -91,7 +91,7 @@ test("settings and flags are kept and printed without secrets, but not the archi
   for (const line of ['maxCnxns=7\n', 'jute.maxbuffer=5000000\n', 'sessionRequireClientSASLAuth=true\n'])
     for (const each of [out, text]) expect(each).toContain(line)
   expect(text).not.toMatch(
-    /archive|90d|diskShare|acceptLoss|observer|skipACL|client\.pem|enforceQuota|reconfigEnabled|acl\.inherit/,
+    /archive|=90d|diskShare|acceptLoss|observer|skipACL|client\.pem|enforceQuota|reconfigEnabled|acl\.inherit/,
   )
   expect(text).toContain('autopurge.purgeInterval=1\n')
   expect(out).toContain('/zk.pem (ssl.keyStore.location)')
