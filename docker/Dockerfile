@@ -1,6 +1,6 @@
 # The image of the server and its shell. From the repository's directory:
 #
-#   docker build --file docker/Dockerfile --tag localhost/tskeeper:0.11.0 .
+#   docker build --file docker/Dockerfile --tag localhost/tskeeper:0.12.0 .
 #
 # docs/operating/containers.md says how to run it.
 

@@ -6,7 +6,7 @@
 # From outside they are ports 2181, 2182 and 2183 of this machine.
 
 x-server: &server
-  image: localhost/tskeeper:0.11.0
+  image: localhost/tskeeper:0.12.0
   pull_policy: never
   restart: unless-stopped
   networks: [ensemble]

@@ -14,7 +14,7 @@ metadata:
     app.kubernetes.io/instance: tskeeper
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: tskeeper
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
 spec:
   podSelector:
     matchLabels:
@@ -43,7 +43,7 @@ metadata:
     app.kubernetes.io/instance: tskeeper
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: tskeeper
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
 spec:
   maxUnavailable: 1
   selector:
@@ -60,7 +60,7 @@ metadata:
     app.kubernetes.io/instance: tskeeper
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: tskeeper
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -70,7 +70,7 @@ metadata:
     app.kubernetes.io/instance: tskeeper
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: tskeeper
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
 data:
   zoo.cfg: |
     tickTime=2000
@@ -87,7 +87,7 @@ metadata:
     app.kubernetes.io/instance: tskeeper
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: tskeeper
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
 rules:
   # To read the number of replicas and the current revision.
   - apiGroups: [apps]
@@ -131,7 +131,7 @@ metadata:
     app.kubernetes.io/instance: tskeeper
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: tskeeper
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -150,7 +150,7 @@ metadata:
     app.kubernetes.io/instance: tskeeper
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: tskeeper
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
 spec:
   type: ClusterIP
   selector:
@@ -171,7 +171,7 @@ metadata:
     app.kubernetes.io/instance: tskeeper
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: tskeeper
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -194,7 +194,7 @@ metadata:
     app.kubernetes.io/instance: tskeeper
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: tskeeper
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
   annotations:
     tskeeper/replicas-value: "3"
 spec:
@@ -213,7 +213,7 @@ spec:
         app.kubernetes.io/instance: tskeeper
         app.kubernetes.io/managed-by: kubectl
         app.kubernetes.io/name: tskeeper
-        app.kubernetes.io/version: 0.11.0
+        app.kubernetes.io/version: 0.12.0
       annotations:
         # New settings restart the members, one by one.
         checksum/settings: "7bd56a3186480329382212b119ba20fb68e2b0099b767b6cf7f45e354cec3b43"
@@ -251,7 +251,7 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
       containers:
         - name: server
-          image: "localhost/tskeeper:0.11.0"
+          image: "localhost/tskeeper:0.12.0"
           imagePullPolicy: Never
           command: [tskeeper, pod, start]
           env:

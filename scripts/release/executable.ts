@@ -2,7 +2,7 @@
 //
 //   npm run release:pack && npm run release:executable
 //
-// The running Node becomes a part of it. Its name is, for example, `release/tskeeper-0.11.0-linux-x64`.
+// The running Node becomes a part of it. Its name is, for example, `release/tskeeper-0.12.0-linux-x64`.
 
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'

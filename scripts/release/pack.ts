@@ -2,10 +2,10 @@
 //
 //   npm run release:pack
 //
-//   tskeeper-0.11.0.tgz                  command, client, recipes and testing kit as one package for npm
-//   tskeeper-cli-0.11.0.tgz and others   the parts as separate packages
-//   tskeeper-0.11.0.tar.gz               server and shell with their launchers
-//   tskeeper-0.11.0.mjs                  the same program as one file, without the launchers
+//   tskeeper-0.12.0.tgz                  command, client, recipes and testing kit as one package for npm
+//   tskeeper-cli-0.12.0.tgz and others   the parts as separate packages
+//   tskeeper-0.12.0.tar.gz               server and shell with their launchers
+//   tskeeper-0.12.0.mjs                  the same program as one file, without the launchers
 //
 // The last two need only Node.
 
