@@ -94,22 +94,42 @@ export function healAllServers(ensemble: ConsensusEnsemble, faultPhase: FaultPha
   ensemble.trace?.('HEALTHY are all')
   faultPhase.heal(servers)
   for (const server of servers) server.start()
-  const isEverywhere = (write: Transaction): boolean => {
-    const members = ensemble.leader?.committed.membership.members
-    return (
-      members !== undefined &&
-      servers.every(
-        ({ id, member }) => !members.has(id) || (member?.isServing === true && historyContains(member.replica.tree, write)),
-      )
-    )
-  }
   for (let limitMs = 1000; limitMs < LIVENESS_TIMEOUT_MS; limitMs *= 2) {
-    if (runWithWrites(ensemble, limitMs, isEverywhere)) return
+    if (allServeWithin(ensemble, limitMs)) return
     if (isLossFinal(ensemble)) acceptLosses(ensemble)
     else if (ledger.isVoid || settings.features.has('foreign-disk')) keepOneHistory(ensemble)
     releaseObservers(ensemble)
   }
-  check(false, 'I22', 'all members must serve the same history after the faults')
+  const diverged = membersOf(ensemble).filter((server) => hasDiverged(ensemble, server))
+  check(diverged.length === 0, 'I22', `all members must have one history after the faults, but ${idsOf(diverged)} diverged`)
+  const outsiders = membersOf(ensemble).filter(({ member }) => member?.isServing !== true)
+  check(false, 'liveness', `every member must serve after the faults, but ${idsOf(outsiders)} stayed out`)
+}
+
+/** Whether a write reaches every member within `limitMs`, and all of them serve. */
+export function allServeWithin(ensemble: ConsensusEnsemble, limitMs: number): boolean {
+  const isEverywhere = (write: Transaction): boolean =>
+    ensemble.leader !== null &&
+    membersOf(ensemble).every(({ member }) => member?.isServing === true && historyContains(member.replica.tree, write))
+  return runWithWrites(ensemble, limitMs, isEverywhere)
+}
+
+/** The servers in the leader's member list, or all servers while there is no leader. */
+function membersOf({ servers, leader }: ConsensusEnsemble): readonly ConsensusServer[] {
+  return leader === null ? servers : servers.filter(({ id }) => leader.committed.membership.members.has(id))
+}
+
+/** Whether a member's data contradicts the leader's, so that it would not help to synchronise them. */
+function hasDiverged({ leader, ledger }: ConsensusEnsemble, { disk, member }: ConsensusServer): boolean {
+  if (leader === null) return false
+  if (![0, leader.disk.clusterId].includes(disk.clusterId)) return true
+  if (member?.isServing) return !historyContains(leader.disk.last, member.replica.tree)
+  // While the guarantees apply, a transaction that the leader lacks was never committed, and a synchronisation truncates it.
+  return ledger.isVoid && !historyContains(leader.disk.last, disk.last)
+}
+
+function idsOf(servers: readonly ConsensusServer[]): string {
+  return servers.map(({ id }) => id).join(' and ') || 'none'
 }
 
 /**

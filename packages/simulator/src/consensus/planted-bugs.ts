@@ -27,7 +27,7 @@ type Plant = PlantedBug['plant']
 type Harm = PlantedBug['breaks']
 
 /** A healthy quorum commits nothing, or a member never serves again. */
-const OUTAGE: Harm = [/^liveness: a healthy quorum/, 'I22']
+const OUTAGE: Harm = [/^liveness: (a healthy quorum|every member)/, 'I22']
 /** A leader lacks a commit, or commits fork. */
 export const LOST_COMMIT: Harm = ['I6', /^I4: all commits/]
 /** A leader that was replaced still has a quorum, and commits or answers a sync. */

@@ -22,6 +22,7 @@ import {
   isListOnlyOnEmptyServers,
   isNewVoterAhead,
   isOldAddressAwaited,
+  isOldMachineElectingOutsider,
   isReplacementUnfinished,
   isWipedCandidateAwaited,
   restartWaitersForWipedCandidate,
@@ -31,10 +32,17 @@ import {
 } from './signs.ts'
 
 const NO_COMMIT = /^liveness: a healthy quorum must commit/
+export const STAYS_OUT: RegExp = /^liveness: every member must serve/
 const LOST_SESSION = 'live clients keep their sessions'
 
 /** Failures of availability. Any other failure breaks a safety rule. */
-export const OUTAGES: readonly FailureKind[] = [NO_COMMIT, LOST_SESSION, 'clients are served', 'a healthy quorum serves']
+export const OUTAGES: readonly FailureKind[] = [
+  NO_COMMIT,
+  STAYS_OUT,
+  LOST_SESSION,
+  'clients are served',
+  'a healthy quorum serves',
+]
 
 interface Entry<Example> {
   readonly cause: string
@@ -240,8 +248,17 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
   },
   {
     kind: 'schedule',
+    cause: 'a replaced machine that has learnt the new list keeps electing a member that has lost touch with the leader',
+    invariants: [STAYS_OUT],
+    sign: isOldMachineElectingOutsider,
+    ends: unplugOldMachine,
+    manual: 'or keep one member out while the others serve',
+    example: { seed: 1_205_177_264 },
+  },
+  {
+    kind: 'schedule',
     cause: 'empty voters remember a vote for a removed server, and do not learn that its disk was wiped',
-    invariants: ['I22'],
+    invariants: [STAYS_OUT],
     sign: isWipedCandidateAwaited,
     ends: restartWaitersForWipedCandidate,
     leftPremise: 'a majority of voters keep their disks',

@@ -150,6 +150,19 @@ export function hasOldMachineVoted({ replacement, servers }: ConsensusEnsemble):
   )
 }
 
+/**
+ * A replaced machine has the new member list. It has accepted several epochs of one member, none of which the ensemble has reached, because
+ * the others have served without that member.
+ */
+export function isOldMachineElectingOutsider({ replacement, servers }: ConsensusEnsemble): boolean {
+  if (replacement === null) return false
+  const { old, successor } = replacement
+  if (old.committed.version !== successor.committed.version) return false
+  const reachedEpoch = Math.max(...servers.map(({ disk }) => disk.currentEpoch))
+  const [outsider, another] = servers.filter(({ disk }) => disk.acceptedEpoch > reachedEpoch + 1)
+  return another === undefined && outsider?.disk.acceptedEpoch === old.disk.acceptedEpoch
+}
+
 export function unplugOldMachine({ replacement, network }: ConsensusEnsemble): void {
   if (replacement !== null) network.unplug(replacement.old.machine.address)
 }

@@ -8,8 +8,8 @@ export interface MemberConditions {
   readonly id: number
   /** False while the fault plan keeps the member's process down or paused. */
   readonly isRunning: boolean
-  /** The supervisor's restart delay if the member has exited for lack of disk space; otherwise 0. */
-  readonly restartMs: number
+  /** How long a member that lacks disk space may stay away: until its supervisor restarts it, or between its attempts to join. Otherwise 0. */
+  readonly absenceMs: number
   /** Whether the member knows the others' addresses, and they can reach its ports. */
   readonly isAddressable: boolean
   /** What the member's disk is certain to be able to store: all data, only an epoch, or nothing. */
@@ -82,8 +82,8 @@ function limitMsOf(needed: readonly MemberConditions[], conditions: EnsembleCond
   const syncMs = Math.max(...needed.map((member) => member.syncMs))
   const roundTripMs = Math.max(...needed.flatMap((one) => needed.map((other) => conditions.roundTripMs(one.id, other.id))))
   if (!needed.every(canTakePart) || Math.max(syncMs, roundTripMs) > conditions.tickMs) return Number.POSITIVE_INFINITY
-  const restartMs = Math.max(...needed.map((member) => member.restartMs))
-  return FAILOVER_MS + conditions.transferMs + conditions.syncCount * syncMs + ROUND_TRIPS * roundTripMs + restartMs
+  const absenceMs = Math.max(...needed.map((member) => member.absenceMs))
+  return FAILOVER_MS + conditions.transferMs + conditions.syncCount * syncMs + ROUND_TRIPS * roundTripMs + absenceMs
 }
 
 function canTakePart({ isRunning, isAddressable, stores, disk }: MemberConditions): boolean {

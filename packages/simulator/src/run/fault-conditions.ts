@@ -16,6 +16,8 @@ const SYNCS = { failover: 2 + 4 + 2, clusterId: 4, reconfiguration: 7 + 5, trunc
 const CALLS_PER_SYNC = 8
 /** A server has resolved its peers' names this long after its start. */
 const RESOLVED_MS = 300
+/** The longest pause of a member that cannot store its leader's snapshot, from "Elections" in guarantee-limits.md. */
+const FULL_DISK_PAUSE_TICKS = 5
 
 export class FaultConditionTracker {
   private readonly network: VirtualNetwork
@@ -120,7 +122,7 @@ export class FaultConditionTracker {
     return {
       id,
       isRunning: machine.isUp ? !machine.isFrozen : this.shouldRun(node, stores),
-      restartMs: !machine.isUp && stores === 'epoch' ? (this.scenario.settings?.restartMs ?? 0) : 0,
+      absenceMs: stores === 'epoch' ? this.absenceMsOf(node) : 0,
       isAddressable: network.isAddressable(machine.address) && startedMs + RESOLVED_MS <= network.namelessSinceMs,
       stores,
       syncMs: disk.isHung
@@ -128,6 +130,11 @@ export class FaultConditionTracker {
         : disk.pace.syncMaxMs + CALLS_PER_SYNC * disk.pace.callMaxMs + machine.stallMs,
       disk: this.diskOf(node),
     }
+  }
+
+  private absenceMsOf({ machine }: ServerNode): number {
+    const { traits, settings } = this.scenario
+    return machine.isUp ? FULL_DISK_PAUSE_TICKS * traits.tickMs : (settings?.restartMs ?? 0)
   }
 
   /** Whether the process has exited although no injected fault explains it. Such a server is still expected to serve. */

@@ -1,6 +1,8 @@
 import { epochStart, SeededRandom } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
 import { ConsensusEnsemble } from '../../src/consensus/ensemble.ts'
+import { FaultPhase } from '../../src/consensus/fault-phase.ts'
+import { healAllServers } from '../../src/consensus/healing-phase.ts'
 import { PLANTED_BUGS } from '../../src/consensus/planted-bugs.ts'
 import { runSchedule } from '../../src/consensus/schedule.ts'
 import { FAILOVER_STEP_EVENTS } from '../../src/consensus/schedule-context.ts'
@@ -67,6 +69,22 @@ test('an interrupted reconfiguration ends with a leader although voters without 
 
 test('a follower that decided in an earlier round rejoins its leader while the third voter is partitioned', () => {
   expect(runSchedule(99876679).failure).toBeNull()
+})
+
+test.each([
+  { state: 'has the data of the others', clusterId: null, expected: /^liveness: every member must serve .* 1 stayed out/ },
+  { state: 'has the data of another cluster', clusterId: 7, expected: /^I22: .* 1 diverged/ },
+])('the last phase names a member that never returns and $state', ({ clusterId, expected }) => {
+  const random = new SeededRandom(1)
+  const ensemble = new ConsensusEnsemble({ ...randomSettings(random, 3), features: new Set() }, random)
+  for (const server of ensemble.servers) server.start()
+  ensemble.run(10_000)
+  const absent = ensemble.servers[0] ?? expect.unreachable()
+  absent.crash()
+  absent.start = () => {}
+  absent.disk.clusterId = clusterId ?? absent.disk.clusterId
+
+  expect(() => healAllServers(ensemble, new FaultPhase(ensemble))).toThrow(expected)
 })
 
 test('a seed always gives the same schedule, with or without a transcript', () => {

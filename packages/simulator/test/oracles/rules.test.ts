@@ -5,7 +5,7 @@ import { WriteAvailabilityOracle } from '../../src/oracles/write-availability.ts
 
 type Members = Partial<MemberConditions>[]
 const NEVER = Number.POSITIVE_INFINITY
-const HEALTHY = { isRunning: true, restartMs: 0, isAddressable: true, stores: 'data', syncMs: 0, disk: 'own' } as const
+const HEALTHY = { isRunning: true, absenceMs: 0, isAddressable: true, stores: 'data', syncMs: 0, disk: 'own' } as const
 const DOWN = { isRunning: false }
 
 function conditionsOf(members: Members, more: Partial<EnsembleConditions> = {}): EnsembleConditions {
@@ -24,7 +24,7 @@ test.each<[string, Members, object]>([
   ['one down and one hung', [DOWN, { syncMs: NEVER }], { kind: 'refuse', syncing: [3] }],
   ['one down and one full', [DOWN, { stores: 'epoch' }], { kind: 'wait' }],
   ['a new disk beside an absent voter', [DOWN, { disk: 'new' }], { kind: 'wait' }],
-  ['a new disk beside a full one', [{ stores: 'epoch', restartMs: 3000 }, { disk: 'new' }], { kind: 'serve', limitMs: 8000 }],
+  ['a new disk beside a full one', [{ stores: 'epoch', absenceMs: 3000 }, { disk: 'new' }], { kind: 'serve', limitMs: 8000 }],
   ['a slow minority', [{ syncMs: 600 }], { kind: 'serve', limitMs: 5000 }],
   ['a slow majority', [{ syncMs: 600 }, { syncMs: 100 }], { kind: 'serve', limitMs: 5800 }],
 ])('the verdict for %s', (_, members, expected) => {
