@@ -581,6 +581,22 @@ test('queue sets and removes each limit, and shows them as the console does', as
   expect((await zk.children('/mails')).sort()).toEqual(['entries', 'receipts'])
 })
 
+test('the command and the console show invalid limits, and the command corrects them', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  await new FifoQueue(zk, '/mails').put('job')
+  const invalidText = '{"runningMax":"2"}'
+  await zk.create('/mails/_tskeeper_limits', invalidText)
+
+  const { out } = await queueCommand(server, '/mails')
+  expect(out).toContain(`limits   invalid, so no job starts\n         _tskeeper_limits holds '${invalidText}'`)
+  expect((await queueCommand(server, '/')).out).toContain('invalid, so no job starts')
+  expect(JSON.parse((await queueCommand(server, '/mails --json')).out)).toMatchObject({ limits: { invalidText } })
+  expect(await inConsole(server, '/mails')).toMatchObject({ limits: { invalidText } })
+  expect(await queueCommand(server, '/mails --rate 5/s')).toMatchObject({ code: 1, error: expect.stringContaining('Set both') })
+  expect((await queueCommand(server, '/mails --running-max 2')).out).toBe('/mails is limited to 2 running\n')
+})
+
 test('queue shows, cancels and runs single jobs, and says why it cannot', async () => {
   await using server = await ServerFixture.start()
   await using zk = await connect(`127.0.0.1:${server.port}`)

@@ -42,6 +42,7 @@ const RUNNING_MAX = 50
 const QUEUES_MAX = 50
 const PAGE_JOBS = 50
 const KEY_LENGTH_MAX = 200
+const LIMITS_REMEDY = 'Set both limits again, as in --running-max 5 --rate none'
 const STATES = ['waiting', 'delayed', 'running'] as const
 const ACTIONS = [
   ...STATES,
@@ -271,7 +272,10 @@ async function setLimits(
   const { path } = queue
   if (!isUsed && Object.values(change).some((limit) => limit !== null))
     await warnOfUnusedQueue(client, path, 'limited', environment)
-  await queue.setLimits(change)
+  await queue.setLimits(change).catch((error: unknown) => {
+    if (!isZooKeeperError(error, 'BAD_ARGUMENTS') || error.path !== `${path}/${LIMITS_NODE}`) throw error
+    throw new CommandError(`The other limit of ${shownText(path)} is invalid, so it cannot be kept. ${LIMITS_REMEDY}`)
+  })
   const limits = await queue.limits()
   const text = limitsText(limits) === '' ? 'has no limits' : `is limited to ${limitsText(limits)}`
   environment.out(`${shownText(values.json ? JSON.stringify({ path, limits }) : `${path} ${text}`)}\n`)
@@ -327,6 +331,8 @@ async function show(client: ZooKeeper, queue: DelayQueue, values: Options, envir
   else if (isPaused === null) lines.push('paused   unknown (no permission)\n')
   const limited = limits === null ? 'unknown (no permission)' : limitsText(limits)
   if (limited !== '') lines.push(`limits   ${limited}\n`)
+  if (limits !== null && 'invalidText' in limits)
+    lines.push(`         ${LIMITS_NODE} holds '${shownText(limits.invalidText)}'. ${LIMITS_REMEDY}\n`)
   if (oldestAgeMs > 0) lines.push(`age      ${durationText(oldestAgeMs)} since the oldest unfinished job was first due\n`)
   // All jobs together may not fit in memory, so the JSON is printed in parts, too.
   environment.out(

@@ -69,6 +69,7 @@ export function QueueView({ queue, page, nowMs, choice, connectOptions }: QueueV
         )}
       </dl>
       {isPaused === false ? <Command purpose="pause the queue" text={command('--pause')} /> : <Command purpose="resume the queue" text={command('--resume')} />}
+      {limits !== null && 'invalidText' in limits && <Command purpose="correct the limits" text={command('--running-max 5 --rate none')} />}
       {limits !== null && limitsText(limits) !== '' && <Command purpose="remove the limits" text={command('--running-max none --rate none')} />}
       {(failed ?? 0) > 0 && <Command purpose="retry the failed jobs" text={command('--requeue all')} />}
       <div class="job-lists">

@@ -50,6 +50,12 @@ export interface EntryName {
   readonly idTimeMs: number
 }
 
+/**
+ * A node with a longer name is no job. That bounds the work and the reply of each request about a queue. The recipes' longest names, those
+ * of failed jobs with long keys, have about 1,200 characters.
+ */
+export const ENTRY_NAME_LENGTH_MAX = 2048
+
 /** The width of a rank. It fits a timestamp in milliseconds for thousands of years, and is still a safe integer. */
 const RANK_DIGITS = 15
 /** Largest rank. */
@@ -145,6 +151,7 @@ export function isRepeatedRetry(entry: Pick<EntryName, 'name' | 'attempts' | 're
 
 /** Returns null if `name` is not an entry's name. */
 export function parseEntryName(name: string): EntryName | null {
+  if (name.length > ENTRY_NAME_LENGTH_MAX) return null
   const [, kind, rank] = KIND.exec(name) ?? []
   const sequence = kind === undefined ? null : parseSequence(name, kind)
   if (sequence === null) return null
@@ -206,23 +213,51 @@ export const LIMIT_MAX = 1_000_000_000
 /** The longest window of a rate, and the longest timed pause: 366 days. */
 export const WINDOW_MS_MAX = 31_622_400_000
 
+/** A longer text is invalid. Servers and the console read only the first 4 KiB of the node. */
+const LIMITS_LENGTH_MAX = 1024
+
 /** The data of `LIMITS_NODE`, such as `{"runningMax":5,"rate":{"count":100,"windowMs":60000}}`. Null if the node must not exist. */
 export function limitsText({ runningMax, rate }: QueueLimits): string | null {
   if (runningMax === null && rate === null) return null
   return JSON.stringify({ runningMax, rate: rate && { count: rate.count, windowMs: rate.windowMs } })
 }
 
-/** Returns null unless the text has at least one limit, and no invalid one. Ignores unknown keys. */
+/** Returns null if the text is invalid. A queue then hands out nothing, because nobody knows which limits were meant. */
 export function parseLimits(text: string): QueueLimits | null {
-  const isUpTo = (value: number, max: number): boolean => Number.isInteger(value) && value >= 1 && value <= max
+  const { runningMax, rate } = parseEachLimit(text)
+  return runningMax === undefined || rate === undefined ? null : { runningMax, rate }
+}
+
+/** Leaves out each limit that is invalid. After an unknown key, which may be the mistyped name of either, it leaves out both. */
+export function parseEachLimit(text: string): Partial<QueueLimits> {
+  const stored = parseJson(text.length > LIMITS_LENGTH_MAX ? '' : text.trim())
+  if (!hasOnlyKeys(stored, 'runningMax', 'rate')) return {}
+  const { runningMax = null, rate = null } = stored
+  return {
+    ...((runningMax === null || isUpTo(runningMax, LIMIT_MAX)) && { runningMax }),
+    ...((rate === null || isRate(rate)) && { rate }),
+  }
+}
+
+function parseJson(text: string): unknown {
   try {
-    const { runningMax = null, rate = null } = JSON.parse(text)
-    if (runningMax === null ? rate === null : !isUpTo(runningMax, LIMIT_MAX)) return null
-    if (rate !== null && !(isUpTo(rate.count, LIMIT_MAX) && isUpTo(rate.windowMs, WINDOW_MS_MAX))) return null
-    return { runningMax, rate: rate && { count: rate.count, windowMs: rate.windowMs } }
+    return JSON.parse(text)
   } catch {
     return null
   }
+}
+
+function isRate(value: unknown): value is NonNullable<QueueLimits['rate']> {
+  return hasOnlyKeys(value, 'count', 'windowMs') && isUpTo(value.count, LIMIT_MAX) && isUpTo(value.windowMs, WINDOW_MS_MAX)
+}
+
+function hasOnlyKeys<Key extends string>(value: unknown, ...keys: Key[]): value is Partial<Record<Key, unknown>> {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return false
+  return Object.keys(value).every((key) => keys.includes(key as Key))
+}
+
+function isUpTo(value: unknown, max: number): value is number {
+  return typeof value === 'number' && Number.isInteger(value) && value >= 1 && value <= max
 }
 
 function compareText(left: string, right: string): number {

@@ -4,6 +4,7 @@
 import {
   compareEntries,
   dueMs,
+  ENTRY_NAME_LENGTH_MAX,
   type EntryName,
   isDelayed,
   isRepeatedRetry,
@@ -117,6 +118,7 @@ export class JobIndex {
 
   /** Records that a claim exists or not, and returns whether that is new. Its entry need not exist. */
   setClaim(name: string, isClaimed: boolean): boolean {
+    if (name.length > ENTRY_NAME_LENGTH_MAX) return false
     const { size } = this.claims
     this.claims[isClaimed ? 'add' : 'delete'](name)
     const entry = size === this.claims.size ? null : this.byName.get(name)

@@ -49,11 +49,20 @@ export function showsClaims(kind: string): boolean {
   return kind !== 'size' && kind !== 'find'
 }
 
-/** Visits at most `scanMax` entries of a list, and ends a page after `nameLengthMax` characters. */
+/**
+ * Visits at most `scanMax` entries of a list, and ends a page after `nameLengthMax` characters. A lookup with more characters gives null,
+ * because a part of its answer would deny that the other jobs exist.
+ */
 export function answerQuery(index: JobIndex, query: JobQuery, scanMax: number, nameLengthMax: number): unknown {
   if (query.kind === 'size') return index.size
   if (query.kind === 'count') return count(index, query, scanMax)
   if (query.kind === 'page') return page(index, query, scanMax, nameLengthMax)
+  const found = find(index, query)
+  const nameLength = found.flat().reduce((sum, name) => sum + name.length, 0)
+  return nameLength > nameLengthMax ? null : found
+}
+
+function find(index: JobIndex, query: JobQuery<'find'>): JobQueries['find']['answer'] {
   const entriesOf = (text: string): Iterable<EntryName> =>
     query.by === 'last key' ? [index.lastWithKey(text) ?? []].flat() : index[query.by === 'id' ? 'withId' : 'withKey'](text)
   const given = new Set<EntryName>()

@@ -7,7 +7,7 @@
 //   create <queue>/entries/<name with a key>                      the same, or a check if an entry has that key
 //
 // The marker then fails with BAD_ARGUMENTS while the leader builds its index. It fails with BAD_VERSION if the leader has no memory for
-// one, or lacks the extension.
+// one, or lacks the extension, or if the multi exceeds `MARKERS_MAX` or `MARKED_OPS_MAX`.
 //
 // A read is an `exists` of `<queue>/entries` with a suffix. Other servers answer with the Stat alone, or with NO_NODE.
 //
@@ -24,12 +24,16 @@ export const QUEUE_MARKER = -505
 export const CLAIM_REQUEST_NAME = '_tskeeper_claim'
 /** The most markers in one multi, each of which may need an index. The leader leaves a multi with more as it is. */
 export const MARKERS_MAX = 16
+/** The most operations in a multi with markers. The leader rewrites it in one step, so it leaves a longer one as it is. */
+export const MARKED_OPS_MAX = 4096
 /** The most jobs that one request claims, and the most ids or keys that one looks up. */
 export const BATCH_MAX = 64
 /** The most items in a list of `WorkerTerms`. */
 export const TERMS_LIST_MAX = 128
 /** The most bytes of a request's JSON, and of the names or the data in a reply. */
 export const QUEUE_BYTES_MAX: number = 128 * 1024
+/** The most bytes of a whole reply. A member refuses a read whose reply would be longer. */
+export const QUEUE_REPLY_BYTES_MAX: number = 2 * QUEUE_BYTES_MAX
 
 export interface ClaimRequest {
   readonly terms: WorkerTerms
@@ -58,7 +62,7 @@ export interface Outlook extends Pick<Choice, 'jobs' | 'deferred'> {
   readonly hasInvalidLimits: boolean
 }
 
-/** `building`: ask again soon. `refused`: the member has no memory for the index. */
+/** `building`: ask again soon. `refused`: the member has no memory for the index, or the answer is too long. List the queue instead. */
 export type QueueReply<Answer> = { readonly answer: Answer } | 'building' | 'refused'
 
 /** A place in a member's line is a child watch of this path, which has no node. Unlike a data watch's, its event reaches no recursive watch. */

@@ -14,11 +14,17 @@ export interface PauseState {
 
 export const NO_PAUSE: PauseState = { isPaused: false, pausedAtMs: null, pausedUntilMs: null }
 
+/** Limits that somebody has mistyped. The queue hands out no job. */
+export interface InvalidLimits {
+  /** The beginning of the node's data. */
+  readonly invalidText: string
+}
+
 export interface QueueState extends PauseState {
   readonly kind: 'queue'
   readonly path: string
   /** Null if the limits may not be read. */
-  readonly limits: layouts.QueueLimits | null
+  readonly limits: layouts.QueueLimits | InvalidLimits | null
   /** A count is null if it needs a directory that could not be listed. */
   readonly waiting: number | null
   readonly running: number | null
@@ -87,6 +93,7 @@ export interface JobFailure {
 const CLAIMS_READ_MAX = 5000
 /** The length of the UUID and the space that precede the worker's name in a claim. */
 const CLAIM_MARK_LENGTH = 37
+const INVALID_TEXT_LENGTH_MAX = 200
 const PAUSE_NODES: readonly string[] = [layouts.PAUSE_NODE, layouts.TIMED_PAUSE_NODE]
 const QUEUE_PARTS = new Set([
   layouts.ENTRIES_DIRECTORY,
@@ -183,10 +190,12 @@ export class QueueStateReader extends RecipeReader {
     return { isPaused: true, pausedAtMs: node.ctimeMs, pausedUntilMs: lasting === null ? node.ctimeMs + durationMs : null }
   }
 
-  /** The limits that consumers obey, so none if the node is invalid. Null if it may not be read. */
-  async limits(queue: string): Promise<layouts.QueueLimits | null> {
+  /** Null if the limits may not be read. */
+  async limits(queue: string): Promise<QueueState['limits']> {
     const node = await this.source.node(childPath(queue, layouts.LIMITS_NODE), DATA_BYTES_MAX)
-    return node === 'unreadable' ? null : (layouts.parseLimits(node?.text ?? '') ?? layouts.NO_LIMITS)
+    if (node === 'unreadable') return null
+    if (node === null) return layouts.NO_LIMITS
+    return layouts.parseLimits(node.text) ?? { invalidText: node.text.slice(0, INVALID_TEXT_LENGTH_MAX) }
   }
 
   /** Reads two jobs at most: the oldest by the time in its id, and the first due one whose id tells nothing, as after `runNow`. */

@@ -47,8 +47,11 @@ export interface QueueLimits {
 export interface Admission {
   /** The most entries to claim. May be 0. */
   readonly count: number
-  /** The operation that the transaction must include. It fails with `BAD_VERSION` or `NO_NODE` if the admission is outdated. */
-  fence(claimCount: number): TransactionOperation
+  /**
+   * Gives the operation that the transaction must include. It fails with `BAD_VERSION` or `NO_NODE` if the admission is outdated. Null
+   * while the limits are invalid.
+   */
+  readonly fence: ((claimCount: number) => TransactionOperation) | null
   /** If `count` is 0: when the rate is expected to allow a claim. Infinity if a running job must end first. */
   readonly waitMs: number
   /** If `count` is 0: resolves when a job may have ended, or the limits may have changed. Never rejects. */
@@ -60,6 +63,12 @@ interface ServerClock {
   serverTimeMs(): Promise<number>
 }
 
+/** Null if the node is missing. */
+type StoredLimits = QueueLimits | 'invalid' | null
+
+const REMEDY = 'set both limits again, as in setLimits({ runningMax: 5, rate: null }), or with tskeeper queue'
+const SHOWN_LENGTH_MAX = 200
+
 /** A retry could reorder two reads, or repeat a write. */
 const ONCE = { retry: retries.none }
 
@@ -70,6 +79,8 @@ export class QueueLimiter {
   readonly #admissions: string
   readonly #claims: string
   readonly #acl: readonly Acl[]
+  /** Whether the limits were valid, or missing, when this object last learnt of them. */
+  #wereValid = true
 
   constructor(zk: ZooKeeper, queue: string, acl: readonly Acl[]) {
     this.#zk = zk
@@ -82,12 +93,18 @@ export class QueueLimiter {
 
   /** Whether the queue has a limit. Usually needs no request. */
   async areSet(signal: AbortSignal): Promise<boolean> {
-    return (await unlessAborted(signal, this.#watch().value)) !== null
+    const limits = await unlessAborted(signal, this.#watch().value)
+    this.noteValidity(limits !== 'invalid')
+    return limits !== null
   }
 
   async untilMaximumIsSet(signal: AbortSignal): Promise<void> {
-    for (let watch = this.#watch(); !(await unlessAborted(signal, watch.value))?.runningMax; watch = this.#watch())
-      await unlessAborted(signal, watch.ended)
+    for (;;) {
+      const { value, ended } = this.#watch()
+      const limits = await unlessAborted(signal, value)
+      if (limits !== 'invalid' && limits?.runningMax) return
+      await unlessAborted(signal, ended)
+    }
   }
 
   /**
@@ -99,6 +116,7 @@ export class QueueLimiter {
       const { value, ended } = this.#watch()
       const limits = await unlessAborted(signal, value)
       if (limits === null) return null
+      if (limits === 'invalid') return { count: 0, fence: null, waitMs: Number.POSITIVE_INFINITY, changed: ended }
       try {
         const admission = await unlessAborted(signal, this.#tryAdmit(limits, ended, clock, signal, onCounting))
         if (admission !== null) return admission
@@ -109,14 +127,19 @@ export class QueueLimiter {
     }
   }
 
-  warnOfInvalidLimits(): void {
-    checks.warn(`${this.#limits} holds no valid limits, so consumers ignore it: set the limits again`, this.#zk)
+  /** Logs the cause each time that the limits have become invalid. */
+  noteValidity(areValid: boolean): void {
+    if (this.#wereValid && !areValid)
+      checks.warnOfIncident(this.#zk, 'invalid limits', `${this.#limits} holds invalid limits, so no job starts: ${REMEDY}`)
+    this.#wereValid = areValid
   }
 
   /** Asks the servers. */
   async read(signal: AbortSignal): Promise<QueueLimits> {
     const node = await retryAcrossSessions(this.#zk, signal, () => this.#zk.getOrNull(this.#limits, { linearizable: true }))
-    return limitsIn(node) ?? layouts.NO_LIMITS
+    const limits = limitsIn(node) ?? layouts.NO_LIMITS
+    if (limits === 'invalid') throw this.#invalidLimitsError(node, 'no job starts')
+    return limits
   }
 
   /** Sets the given limits, and keeps the others. */
@@ -126,13 +149,14 @@ export class QueueLimiter {
     )
   }
 
-  #watch(): SettingWatch<QueueLimits | null> {
-    const read = async (): Promise<QueueLimits | null> => {
-      const node = await readNode(this.#zk, this.#limits, null)
-      const limits = limitsIn(node)
-      if (node !== null && limits === null) this.warnOfInvalidLimits()
-      return limits
-    }
+  #invalidLimitsError(node: NodeValue | null, effect: string): ZooKeeperError {
+    const text = JSON.stringify(decodeText(node?.data ?? new Uint8Array(0)).slice(0, SHOWN_LENGTH_MAX))
+    const message = `${this.#limits} holds the invalid limits ${text}, so ${effect}: ${REMEDY}`
+    return new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.#limits })
+  }
+
+  #watch(): SettingWatch<StoredLimits> {
+    const read = async (): Promise<StoredLimits> => limitsIn(await readNode(this.#zk, this.#limits, null))
     return watchSetting(this.#zk, this.#limits, read, (cause) => {
       const message = `this client may not read ${this.#limits}, so it cannot obey the limits: give it the permission read (NO_AUTH)`
       throw new ZooKeeperError('NO_AUTH', message, { path: this.#limits, cause })
@@ -219,8 +243,9 @@ export class QueueLimiter {
       const [, node, hasAdmissions] = await retryAcrossSessions(zk, signal, () =>
         Promise.all([zk.sync(this.#limits), zk.getOrNull(this.#limits), this.#hasAdmissions()]),
       )
-      const old = limitsIn(node) ?? layouts.NO_LIMITS
+      const old = node === null ? layouts.NO_LIMITS : layouts.parseEachLimit(decodeText(node.data))
       const { runningMax = old.runningMax, rate = old.rate } = change
+      if (runningMax === undefined || rate === undefined) throw this.#invalidLimitsError(node, 'the other limit cannot be kept')
       const text = layouts.limitsText({ runningMax, rate })
       if (text === (node && decodeText(node.data)) && (text !== null || !hasAdmissions)) return
       // After a lost reply, another client may have changed or removed these limits. Writing them again would undo that.
@@ -272,8 +297,8 @@ export class QueueLimiter {
   }
 }
 
-function limitsIn(node: NodeValue | null): QueueLimits | null {
-  return node && layouts.parseLimits(decodeText(node.data))
+function limitsIn(node: NodeValue | null): StoredLimits {
+  return node && (layouts.parseLimits(decodeText(node.data)) ?? 'invalid')
 }
 
 /** Whether another client has changed a node between our read and our write. */

@@ -338,6 +338,9 @@ abstract class Queue<T> implements TakeSide {
    * clock, from the moment it is set, so leave headroom below a provider's limit. A step of that clock may add or cost one window. kazoo's workers ignore both limits; their
    * claims count toward `runningMax` only.
    *
+   * If somebody has stored invalid limits by hand, no job starts. This call then rejects with `BAD_ARGUMENTS` if it leaves out a limit that
+   * cannot be read.
+   *
    * The limits are the node `<path>/_tskeeper_limits`. Its ACL, quota and lost replies are those of `pause`. Setting a limit needs
    * `read` on `<path>`. The call also needs `create` for the first limits, `delete` to remove the last, and both for any other change. For such a
    * change, `write` suffices if the node could get the queue's ACL. If it is read-only instead, `setAcl -R` reports it and
@@ -358,7 +361,7 @@ abstract class Queue<T> implements TakeSide {
     )
   }
 
-  /** The queue's limits. Rejects with `NO_AUTH` if this client may not read them. */
+  /** The queue's limits. Rejects with `NO_AUTH` if this client may not read them, and with `BAD_ARGUMENTS` if they are invalid. */
   limits(options?: PollOptions): Promise<QueueLimits> {
     return withRecipeTimeout(clientOf(this), `reading the limits of ${this.path}`, options, (signal) =>
       this.#entries.limits.read(signal),

@@ -1,4 +1,5 @@
 import { decodeText, OPEN_ACL, Perm, silentLogger, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { MARKED_OPS_MAX } from '@tskeeper/protocol/queues'
 import { expect, vi } from 'vitest'
 import { DelayQueue, FifoQueue, type JobContext, PriorityQueue, textCodec } from '../../src/index.ts'
 import { EntryWriter } from '../../src/queue/put/entry-writer.ts'
@@ -86,6 +87,18 @@ test('a taken key is a success, and a job may put its own key', async () => {
   entry.attachPut(one, 'again', { deduplicationKey: 'own' })
   await entry.acknowledge()
   expect([await textsOf(one), await textsOf(two)]).toEqual([['again'], ['old', 'once']])
+})
+
+test('an acknowledgement with more puts than the leader rewrites still adds each key once', async () => {
+  await using world = await World.start()
+  const [one, two] = stages(await world.client())
+  await two.put('old', { deduplicationKey: 'k' })
+  await one.put('first')
+  const entry = await one.take()
+  for (let count = 0; count < MARKED_OPS_MAX; count++) entry.attachPut(two, 'part')
+  for (const key of ['k', 'other', 'other']) entry.attachPut(two, key, { deduplicationKey: key })
+  await entry.acknowledge()
+  expect(await two.size()).toBe(MARKED_OPS_MAX + 2)
 })
 
 test('concurrent workers add each key once', async () => {

@@ -308,15 +308,55 @@ leaderTest('a worker that may not read the limits obeys them', async () => {
   expect([await worker.poll(), await worker.jobCounts()]).toMatchObject([null, { waiting: 1, running: 0 }])
 })
 
-test('a worker warns of invalid limits, and goes on', async () => {
+test.each([
+  '{"runningMax":"2","rate":null}',
+  '{"runningMax":0}',
+  '{"runningmax":2}',
+  '{"runningMax":2,"rates":{"count":1,"windowMs":1000}}',
+  '{"runningMax":2,"rate":{"count":1,"windowMs":"1s"}}',
+  '{runningMax:2}',
+  '2',
+  '',
+])('under the invalid limits %j no job starts, and a waiting worker goes on after the correction', async (text) => {
   await using world = await World.start()
   const warn = vi.fn()
-  const [zk, worker] = [await world.client(OWNER), new FifoQueue(await world.client({ logger: { ...silentLogger, warn } }), PATH)]
+  const zk = await world.client(OWNER)
+  const workerClient = await world.client({ logger: { ...silentLogger, warn } })
+  const queue = new FifoQueue(zk, PATH)
+  const worker = new FifoQueue(workerClient, PATH)
   await fill(worker, 2)
-  await new FifoQueue(zk, PATH).setLimits({ runningMax: 1 })
-  await zk.set(LIMITS, '{"runningMax":"one"}')
-  expect([await worker.poll(), await worker.poll()]).toEqual([expect.anything(), expect.anything()])
-  expect(warn.mock.calls.join()).toContain(LIMITS)
+  await queue.setLimits({ runningMax: 1 })
+  await zk.set(LIMITS, text)
+  await workerClient.sync(LIMITS)
+
+  expect(await worker.poll()).toBeNull()
+  const { taking } = await idleTake(workerClient, worker)
+  expect(warn.mock.calls).toEqual([[expect.stringContaining(`${LIMITS} holds invalid limits, so no job starts`)]])
+  await expect(queue.limits()).rejects.toThrow(`${LIMITS} holds the invalid limits ${JSON.stringify(text)}`)
+  await queue.setLimits({ runningMax: 1, rate: null })
+  await taking
+  expect(await worker.poll()).toBeNull()
+})
+
+test.each(['{}', '{"runningMax":null,"rate":null}', '\ufeff{ "runningMax": 2 }\r\n'])('the limits %j are valid', async (text) => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const queue = new FifoQueue(zk, PATH)
+  await fill(queue, 2)
+  await zk.create(LIMITS, text)
+  expect([await queue.poll(), await queue.poll()]).toEqual([expect.anything(), expect.anything()])
+})
+
+test('correcting one limit keeps the other, and is refused if the other is invalid', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const queue = new FifoQueue(zk, PATH)
+  await fill(queue, 1)
+  await zk.create(LIMITS, '{"runningMax":"2","rate":{"count":3,"windowMs":1000}}')
+
+  await expect(queue.setLimits({ rate: null })).rejects.toThrow('the other limit cannot be kept')
+  await queue.setLimits({ runningMax: 2 })
+  expect(await queue.limits()).toEqual({ runningMax: 2, rate: { count: 3, windowMs: 1000 } })
 })
 
 test('workers replace deleted admissions', async () => {

@@ -20,6 +20,8 @@ const UNUSED_MS = 120_000
 const UNUSED_MS_PER_ENTRY = 10
 /** After memory has refused an index, no other is built for as long as clients use their fallback anyway. */
 const REFUSED_MS = 60_000
+/** A queue with a longer path gets no index, because a request hashes the path again for each job that it visits. */
+const PATH_LENGTH_MAX = 4096
 
 export interface QueueIndexesDeps {
   readonly database: Database
@@ -134,7 +136,7 @@ export class QueueIndexes implements TreeChangeListener {
     const { tree } = this.database
     const { runtime } = this.deps
     const nowMs = runtime.clock.monotonicMs()
-    if (nowMs < (this.refusedUntilMs.get(entries) ?? 0)) return null
+    if (entries.length > PATH_LENGTH_MAX || nowMs < (this.refusedUntilMs.get(entries) ?? 0)) return null
     const bytes = QUEUE_BYTES + 8 * utf8Bytes(entries).length
     if (!this.deps.memory.takeIndex(bytes, this.bytes)) return null
     const use: Use = { queue: new ServedQueue(tree, entries), lines: [], usedMs: nowMs, bytes }

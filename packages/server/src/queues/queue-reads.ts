@@ -1,6 +1,6 @@
 // Answers the read of the queue extension: see the protocol's `queue-extension.ts`.
 
-import { NodeField } from '@tskeeper/core'
+import { type DataTree, NodeField } from '@tskeeper/core'
 import { LIMITS_NODE, parseClaimText } from '@tskeeper/protocol/layouts'
 import {
   answerQuery,
@@ -13,6 +13,7 @@ import {
   type Outlook,
   parseQueueRead,
   QUEUE_BYTES_MAX,
+  QUEUE_REPLY_BYTES_MAX,
   type QueueReply,
   showsClaims,
 } from '@tskeeper/protocol/queues'
@@ -66,14 +67,27 @@ export function answerQueueRead(
   let held: Held = NOTHING_HELD
   if (typeof queue === 'string') reply = queue
   else if (read.kind === 'page' && queue !== null) reply = { answer: page(queue, read, queues.database.lastZxid, bytesMax) }
-  else if (read.kind !== 'look') reply = { answer: answerQuery(queue?.index ?? NO_JOBS, read, SCAN_MAX, bytesMax) }
-  else if (queue === null) reply = { answer: NO_OUTLOOK }
+  else if (read.kind !== 'look') {
+    const answer = answerQuery(queue?.index ?? NO_JOBS, read, SCAN_MAX, bytesMax)
+    reply = answer === null ? 'refused' : { answer }
+  } else if (queue === null) reply = { answer: NO_OUTLOOK }
   else {
     const own = read.mark === null ? [] : newestClaims(queue, connection, claims, read.mark)
     held = entriesOf(queue, own, isHidden, bytesMax)
     const outlook = look(queues, queue, connection, { ...read, waits: read.waits && own.length === 0 })
     reply = { answer: { ...outlook, held: held.names, hasClaimsDirectory: claims !== 0 } satisfies Outlook }
   }
+  const begin = out.position
+  writeReply(tree, reply, held, out)
+  // The limits above count characters, and one character can take three bytes.
+  if (out.position - begin > QUEUE_REPLY_BYTES_MAX) {
+    out.position = begin
+    writeReply(tree, 'refused', NOTHING_HELD, out)
+  }
+  return ErrorCode.OK
+}
+
+function writeReply(tree: DataTree, reply: QueueReply<unknown>, held: Held, out: ByteWriter): void {
   out.writeBytes(NO_STAT)
   out.writeString(JSON.stringify(reply))
   if (held.entries.length > 0) out.writeNumber(held.czxid)
@@ -81,7 +95,6 @@ export function answerQueueRead(
     tree.nodes.writeData(entry, out)
     tree.nodes.writeStat(entry, out)
   }
-  return ErrorCode.OK
 }
 
 /** Stops at the first entry that does not fit or may not be read. The client reads the rest in the ordinary way, with the right errors. */

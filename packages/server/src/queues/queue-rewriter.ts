@@ -4,14 +4,22 @@
 // It must choose by the pending view. Otherwise a job that was just released would be overtaken, although its slot is free again. The
 // index has only applied changes, so the prepared ones are kept beside it, and end with the leader's role.
 
-import { type MultiContext, NodeField } from '@tskeeper/core'
-import { ADMISSIONS_NODE, ATTEMPT_NODE, keyPrefixOf, LIMITS_NODE, TIMED_PAUSE_NODE } from '@tskeeper/protocol/layouts'
+import { estimateMultiOps, type MultiContext, NodeField } from '@tskeeper/core'
+import {
+  ADMISSIONS_NODE,
+  ATTEMPT_NODE,
+  type EntryName,
+  keyPrefixOf,
+  LIMITS_NODE,
+  TIMED_PAUSE_NODE,
+} from '@tskeeper/protocol/layouts'
 import {
   CLAIM_REQUEST_NAME,
   chooseJobs,
   encodeRateLog,
   endsWithQueueMarker,
   JobIndex,
+  MARKED_OPS_MAX,
   MARKERS_MAX,
   parseClaimRequest,
   QUEUE_BYTES_MAX,
@@ -83,6 +91,9 @@ class Prepared {
 
 const DIRECTORIES = ['entries', 'claims'] as const
 
+/** For each operation that does not stay as it is, the operations that take its place. */
+type Replacements = Map<MultiPart, readonly MultiPart[]>
+
 export class QueueRewriter {
   private readonly queues: QueueIndexes
   private readonly prepared = new WeakMap<ServedQueue, Prepared>()
@@ -93,58 +104,47 @@ export class QueueRewriter {
 
   /** Returns `input` unless the multi uses the extension. */
   readonly rewrite = (input: ByteReader, changes: MultiContext): ByteReader => {
-    if (!endsWithQueueMarker(input)) return input
-    const begin = input.position
-    let parts: MultiPart[]
-    try {
-      parts = readMultiRequest(input, Op.multi)
-    } catch {
-      // The bytes may only look like a marker, in a multi with operations of another extension.
-      parts = []
-    }
-    input.position = begin
-    const markers = parts.filter(({ op, request }) => op === Op.check && request.version === QUEUE_MARKER)
+    if (!endsWithQueueMarker(input) || !this.isShort(input)) return input
+    const parts = peekParts(input)
+    const markers = parts.filter(isMarker)
     if (markers.length === 0 || markers.length > MARKERS_MAX) return input
-    for (const marker of markers) parts = this.rewriteFor(marker, parts, changes)
-    const out = new ByteWriter(input.remaining() + CLAIM_BYTES * parts.length)
-    writeMultiRequest(out, parts)
+    const paths = new Set(markers.map(pathOf).filter(isEntriesPath))
+    const replacements: Replacements = new Map()
+    for (const path of paths) this.replaceFor(path, parts, changes, replacements)
+    const rewritten = parts.flatMap((part) => replacements.get(part) ?? part)
+    const out = new ByteWriter(input.remaining() + CLAIM_BYTES * rewritten.length)
+    writeMultiRequest(out, rewritten)
     return new ByteReader(out.written())
   }
 
-  private rewriteFor(marker: MultiPart, parts: readonly MultiPart[], changes: MultiContext): MultiPart[] {
-    const path = marker.request.path ?? ''
-    if (!isEntriesPath(path)) return [...parts]
+  /** Whether a multi can be rewritten in one step. Counting is much cheaper than decoding, and gives 0 for a malformed multi. */
+  private isShort(input: ByteReader): boolean {
+    const count = estimateMultiOps(input)
+    return count > 0 && count <= MARKED_OPS_MAX
+  }
+
+  /** Adds the replacements for the operations of one queue. `path` is its directory of entries. */
+  private replaceFor(path: string, parts: readonly MultiPart[], changes: MultiContext, replacements: Replacements): void {
     const claimsPath = claimsPathOf(path)
     const claimPath = `${claimsPath}/${CLAIM_REQUEST_NAME}`
-    const claim = parts.find(({ op, request }) => op === Op.create && request.path === claimPath)
+    const claim = parts.find((part) => part.op === Op.create && part.request.path === claimPath)
     // The reply shows names, so the caller must be allowed to list them. A plain check gives the right error.
     const unreadable = [path, ...(claim === undefined ? [] : [claimsPath])].find((each) => !mayRead(changes, each))
     const queue = unreadable === undefined ? this.queues.open(path) : null
     const version = queue === 'building' ? CHECK_STAT_PROBE_VERSION : queue === 'refused' ? QUEUE_MARKER : -1
     const ending = checkOf(unreadable ?? path, version)
-    if (queue === null || typeof queue === 'string')
-      return parts.flatMap((part) => (part === marker ? ending : part === claim ? [] : part))
+    for (const part of parts) if (isMarker(part) && part.request.path === path) replacements.set(part, [ending])
+    if (claim !== undefined) replacements.set(claim, [])
+    if (queue === null || typeof queue === 'string') return
     const prepared = this.prepared.getOrInsertComputed(queue, () => new Prepared())
     prepared.catchUp(queue, changes, this.queues.database.lastZxid)
+    if (claim?.op !== Op.create) {
+      for (const put of duplicatePuts(queue, prepared, parts)) replacements.set(put, [checkOf(path, -1)])
+      return
+    }
     // A claim stands alone: the choice does not know what other operations of its multi would change.
-    if (claim !== undefined && parts.length > 2) return [checkOf(path, CHECK_STAT_PROBE_VERSION)]
-    const [deleted, added] = [new Set<string | null>(), new Set<string>()]
-    return parts.flatMap((part): MultiPart | MultiPart[] => {
-      if (part === marker) return ending
-      if (part.op === Op.delete) deleted.add(part.request.path)
-      if (part.op !== Op.create) return part
-      if (part === claim) return this.claims(queue, prepared, part.request, changes) ?? checkOf(path, CHECK_STAT_PROBE_VERSION)
-      const key = part.request.path?.startsWith(`${path}/`) ? keyPrefixOf(part.request.path.slice(path.length)) : null
-      if (key === null) return part
-      // A job may put its own key in the transaction that finishes it.
-      const stays = ({ name }: { readonly name: string }): boolean => !deleted.has(`${path}/${name}`)
-      const isDuplicate =
-        added.has(key) ||
-        Iterator.from(prepared.index.withKey(key)).some(stays) ||
-        Iterator.from(queue.index.withKey(key)).some((entry) => !prepared.names.has(entry.name) && stays(entry))
-      added.add(key)
-      return isDuplicate ? checkOf(path, -1) : part
-    })
+    const claims = parts.length > 2 ? null : this.claims(queue, prepared, claim.request, changes)
+    replacements.set(claim, claims ?? [checkOf(path, CHECK_STAT_PROBE_VERSION)])
   }
 
   /** The operations that a worker of any release would send for these claims. Null if the request is malformed. */
@@ -210,6 +210,51 @@ export class QueueRewriter {
     if (zxid === null || zxid === zxidOf(queue, ADMISSIONS_NODE)) return settings
     return zxid === log?.zxid ? { ...settings, log } : null
   }
+}
+
+/** The operations of a multi, or none if it is malformed. Does not move `input`. */
+function peekParts(input: ByteReader): MultiPart[] {
+  const begin = input.position
+  try {
+    return readMultiRequest(input, Op.multi)
+  } catch {
+    // The bytes may only look like a marker, in a multi with operations of another extension.
+    return []
+  } finally {
+    input.position = begin
+  }
+}
+
+function isMarker({ op, request }: MultiPart): boolean {
+  return op === Op.check && request.version === QUEUE_MARKER
+}
+
+function pathOf({ request }: MultiPart): string {
+  return request.path ?? ''
+}
+
+/** The creates of jobs whose keys are taken, by a job in the queue or by an earlier create of the multi. */
+function duplicatePuts(queue: ServedQueue, prepared: Prepared, parts: readonly MultiPart[]): MultiPart[] {
+  const prefix = `${queue.paths.entries}/`
+  const deletedNames = new Set<string>()
+  const addedKeys = new Set<string>()
+  const duplicates: MultiPart[] = []
+  // A job may put its own key in the transaction that finishes it.
+  const stays = ({ name }: EntryName): boolean => !deletedNames.has(name)
+  const isTaken = (key: string): boolean =>
+    addedKeys.has(key) ||
+    Iterator.from(prepared.index.withKey(key)).some(stays) ||
+    Iterator.from(queue.index.withKey(key)).some((entry) => !prepared.names.has(entry.name) && stays(entry))
+  for (const part of parts) {
+    if (!pathOf(part).startsWith(prefix)) continue
+    const name = pathOf(part).slice(prefix.length)
+    if (part.op === Op.delete) deletedNames.add(name)
+    const key = part.op === Op.create ? keyPrefixOf(name) : null
+    if (key === null) continue
+    if (isTaken(key)) duplicates.push(part)
+    addedKeys.add(key)
+  }
+  return duplicates
 }
 
 /** The node of a pause that is over would keep the empty queue from being deleted. It stays if the worker may not delete it. */

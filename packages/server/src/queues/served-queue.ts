@@ -104,7 +104,7 @@ export class ServedQueue implements NodeFinder {
     return { index: this.index, scanMax: SCAN_MAX, interruptionsOf, ...(newer && { newer }) }
   }
 
-  /** Reads the pauses and the limits, whoever may read them. The nodes' data comes from the applied tree. */
+  /** Reads the pauses and the limits, whoever may read them. Invalid limits count as a pause. The data comes from the applied tree. */
   settings(finder: NodeFinder, nowMs: number): QueueSettings {
     const { nodes } = this.tree
     const dataOf = (node: number): Uint8Array =>
@@ -114,8 +114,9 @@ export class ServedQueue implements NodeFinder {
     const limits = stored === 0 ? null : parseLimits(textOf(stored))
     const claims = limits === null ? 0 : this.find(finder, 'queue', CLAIMS_DIRECTORY)
     const log = limits === null ? 0 : this.find(this, 'queue', ADMISSIONS_NODE)
+    const hasInvalidLimits = stored !== 0 && limits === null
     return {
-      isPaused: this.find(finder, 'queue', PAUSE_NODE) !== 0,
+      isPaused: hasInvalidLimits || this.find(finder, 'queue', PAUSE_NODE) !== 0,
       timedPause:
         timed === 0
           ? undefined

@@ -3,7 +3,7 @@
 
 import { type DataTree, NodeField } from '@tskeeper/core'
 import { OP_INFO, type OpInfo } from '@tskeeper/protocol/opcode-table'
-import { QUEUE_BYTES_MAX } from '@tskeeper/protocol/queues'
+import { QUEUE_REPLY_BYTES_MAX } from '@tskeeper/protocol/queues'
 import { DecodeError, KeeperOp, Op } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
@@ -45,7 +45,7 @@ export function estimateReadCost(
 ): number {
   if (frameLength > SHORT_FRAME_MAX) return READ_COST_MAX + 1
   if (op === Op.exists && record.remaining() > 4 && record.remaining() > 5 + record.view.getInt32(record.position))
-    return QUEUE_BYTES_MAX
+    return QUEUE_REPLY_BYTES_MAX
   const reply = replyOf(op)
   if (reply === 'small') return LEAST_COST
   let cost = 0

@@ -185,3 +185,26 @@ test('a path of 500 KB gets the answers of any other that is too long', async ()
   expect(client.write(marker(path))).toBe(ErrorCode.BAD_ARGUMENTS)
   expect(client.read({ kind: 'count', nowMs: 0, isRankTime: false }, path)).toMatchObject({ waiting: 0 })
 })
+
+test.each([
+  { filler: 'a'.repeat(1_000), find: 64, page: 64 },
+  { filler: 'a'.repeat(1_990), find: 'refused', page: 65 },
+  { filler: '€'.repeat(1_990), find: 'refused', page: 'refused' },
+  { filler: 'a'.repeat(2_048), find: 0, page: 0 },
+])('with names of $filler.length characters, a lookup gives $find and a page $page', async ({ filler, find, page }) => {
+  const client = fillQueue(await VirtualServer.start({}))
+  const ids = ['a', 'b', 'c'].map((digit) => digit.repeat(36))
+  for (const [at, name] of namesUpTo(filler.length === 1_000 ? 64 : 96).entries())
+    client.write(put(`_c_${ids[at % 3]}-${filler.slice(0, -20)}${name}`))
+  const countOf = (answer: unknown) => (typeof answer === 'string' ? answer : (Object(answer).names ?? answer).flat().length)
+
+  expect(countOf(client.read({ kind: 'find', by: 'id', texts: ids }))).toBe(find)
+  expect(countOf(client.read({ ...PAGE, count: 1_000 }))).toBe(page)
+})
+
+test('a queue with a very long path gets no index', async () => {
+  const client = fillQueue(await VirtualServer.start({}))
+  const path = `/${'a'.repeat(5_000)}`
+  client.write(create(path), create(`${path}/entries`))
+  expect(client.read(SIZE, `${path}/entries`)).toBe('refused')
+})

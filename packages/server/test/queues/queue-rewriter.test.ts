@@ -2,7 +2,7 @@
 
 import { TransactionPreparer } from '@tskeeper/core'
 import { ADMISSIONS_NODE, LIMITS_NODE, PAUSE_NODE } from '@tskeeper/protocol/layouts'
-import { BATCH_MAX, Risk } from '@tskeeper/protocol/queues'
+import { BATCH_MAX, MARKED_OPS_MAX, Risk } from '@tskeeper/protocol/queues'
 import { ErrorCode, type MultiPart, Op, Perm, utf8Bytes } from '@tskeeper/protocol/server'
 import { expect, test, vi } from 'vitest'
 import { bareRequest, VirtualServer } from '../requests/virtual-server.ts'
@@ -190,4 +190,13 @@ test('the audit log names the claims that were made, and neither their request n
     `create ${entryPath(3, 'new')} persistent success`,
     'multiOperation failure',
   ])
+})
+
+test.each([
+  [MARKED_OPS_MAX, []],
+  [MARKED_OPS_MAX + 1, ErrorCode.BAD_VERSION],
+])('a multi of %i operations with a marker and a taken key gives %j', async (count, expected) => {
+  const client = fillQueue(await VirtualServer.start({}), [nameOf(0, 'key')])
+  const checks = Array(count - 2).fill({ op: Op.check, request: { path: '/q', version: -1 } })
+  expect(client.write(put(nameOf(1, 'key')), ...checks, marker())).toEqual(expected)
 })

@@ -1,5 +1,6 @@
 // A fleet of clients with short timeouts loses its connections while all disks are slow. Most try to resume their sessions. The others have
 // restarted: they ask for new sessions, and their old ones expire together. A small `loadMax` lets hundreds stand for tens of thousands.
+// When all are back, two of them flood the servers with requests about queues.
 
 import { asError, hexText } from '@tskeeper/protocol/basics'
 import { ErrorCode, Op, writeSetDataRequest } from '@tskeeper/protocol/server'
@@ -7,6 +8,7 @@ import { silentLogger } from '@tskeeper/server'
 import { Violation } from '../invariants/violation.ts'
 import { detachProbe } from '../probe/state-observer.ts'
 import { scenarioWithFeatures } from '../scenario/generator.ts'
+import { floodQueues } from '../workload/queue-flood.ts'
 import { NO_SESSION, RawConnection, type RawReply, type RawSessionCredentials } from '../workload/raw-connection.ts'
 import { Machine } from '../world/machine.ts'
 import { VirtualNetwork } from '../world/virtual-network.ts'
@@ -105,6 +107,9 @@ async function run(world: World): Promise<void> {
   setSyncs(10)
   if (!(await world.runUntil(world.nowMs + TIMEOUT_MS, () => areAllIn() && dead.every((id) => expired.has(id)))))
     throw new Violation('overload ends', 'a timeout after the disks have recovered, clients are out or abandoned sessions live')
+
+  const [queueWriter, queueReader] = clients.flatMap(({ connection }) => connection ?? [])
+  if (queueWriter && queueReader) await floodQueues(world, random, queueWriter, queueReader)
 }
 
 function write(connection: RawConnection | null, onReply?: (reply: RawReply) => void): void {

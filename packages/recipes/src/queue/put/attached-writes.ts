@@ -55,6 +55,8 @@ interface Plan {
 const RACES_COUNTED_MAX = 3
 /** How often a target's directory or receipt is made again for one acknowledgement. */
 const MISSES_MAX = 10
+/** The operations that guard a queue's keys: the check of the receipt, the fence and the marker. */
+const GUARDS_PER_QUEUE = 3
 
 /** Clients that look keys up themselves fail each other's transactions, so each makes one at a time. */
 const turnOfClient = new WeakMap<ZooKeeper, Promise<unknown>>()
@@ -113,7 +115,8 @@ export class AttachedWrites {
   ): Promise<boolean> {
     const zk = this.#zk
     const byLeader = new Set<string>()
-    if (keyed.size <= queues.MARKERS_MAX)
+    const opCount = own.length + this.#writes.length + GUARDS_PER_QUEUE * keyed.size
+    if (keyed.size <= queues.MARKERS_MAX && opCount <= queues.MARKED_OPS_MAX)
       for (const queue of keyed) if (await EntryWriter.of(zk, queue).hasExtension()) byLeader.add(queue)
     const attempt = async (): Promise<boolean> => {
       const { writes, guards } = await this.#plan(own, keyed, byLeader)

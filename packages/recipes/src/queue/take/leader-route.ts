@@ -102,7 +102,7 @@ export class LeaderRoute {
     const { jobs, deferred, size, hasInvalidLimits } = outlook
     this.#queue.terms.backlogSize = size
     isolation?.noteDeferred(deferred)
-    if (hasInvalidLimits) this.#queue.limits.warnOfInvalidLimits()
+    this.#queue.limits.noteValidity(!hasInvalidLimits)
     if (place !== null) place.seesMore = jobs.length > 0
     if (place !== null && outlook.isMissing) return 'missing'
     return jobs.length > 0 ? 'free' : deferred.length > 0 ? 'deferred' : 'none'

@@ -110,7 +110,7 @@ export class NamedClaims {
       await unlessAborted(signal, Promise.allSettled(calls.claiming.values()))
       return { finding: 'again' }
     }
-    const fence = admission && ((claimCount: number) => admission.fence(claimCount))
+    const fence = admission?.fence ?? null
     const claiming = this.#claimer.claimAll(names, signal, { fence, waiter })
     for (const { name } of names) calls.claiming.set(name, claiming)
     const { entries, wonCount } = await claiming.finally(() => names.forEach(({ name }) => calls.claiming.delete(name)))
