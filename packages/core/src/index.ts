@@ -38,6 +38,7 @@ export {
   restoreDependsOnLiveSessions,
   SESSION_CLOSE_POLICIES,
   type SessionClosePolicy,
+  type SessionRestorePlan,
 } from './database/restored-sessions.ts'
 export type {
   SnapshotAclList,
@@ -197,6 +198,8 @@ export { processReconfig, type ReconfigOutcome } from './zab/process-reconfig.ts
 export { ReachableVoters } from './zab/reachable-voters.ts'
 export { ReplacedDiskFence } from './zab/replaced-disk-fence.ts'
 export {
+  type HistoryOutline,
+  historyOutlineOf,
   isZxidLostByRestore,
   lastEpochSkippedByRestore,
   planRestore,

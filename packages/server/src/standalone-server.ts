@@ -191,7 +191,7 @@ class StandaloneServer extends ListeningServer implements RunningServer {
     database.setConfig('', 0, nowMs)
     // No epochs need to be skipped later, because `zxid` is already beyond them.
     markRestored(database, { ...plan, zxid, skipsEpochs: false })
-    runRemainingSteps(endRestoredSessions(database, replica.database, request.ending, zxid))
+    runRemainingSteps(endRestoredSessions(database, replica.database, plan.sessions, zxid))
     database.lastZxid = zxid
     database.lastTransactionZxid = zxid
     database.compareDigestsFrom(zxid + 1)

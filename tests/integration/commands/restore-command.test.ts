@@ -334,6 +334,20 @@ test('over HTTP, a standalone server ends the sessions whose nodes have changed,
   expect(await survivorsOf({ port: server.port, admin: server.adminUrl }, restoreWith)).toEqual(['idle', 'holding'])
 })
 
+test('the server that made a backup keeps a session closed that has ended since, without a warning', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  const holder = await connect(`127.0.0.1:${server.port}`)
+  await holder.create('/locks', '', { mode: 'container' })
+  await holder.create('/locks/one', '', { mode: 'ephemeral' })
+  const response = await fetch(`${server.adminUrl}/commands/snapshot`, { headers: { authorization: 'ip' } })
+  writeFileSync(join(FOLDER, 'own'), new Uint8Array(await response.arrayBuffer()))
+  await holder.close()
+
+  const { stderr } = await restore('own', [server.adminUrl])
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  expect([stderr, await zk.children('/locks')]).toEqual(['', []])
+})
+
 test('a new ensemble keeps the sessions of a backup with a warning, and ends them on request', async () => {
   await using old = await ServerFixture.start(ADMIN)
   await (await old.connect()).create('/lock', '', RawCreateMode.ephemeral)

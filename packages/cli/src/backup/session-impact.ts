@@ -15,10 +15,11 @@ export interface RestoreSessionImpact {
 }
 
 export function predictRestoreSessionImpact(
-  { session_ids, session_marks }: RestoreStatus,
+  forecast: RestoreStatus,
   backup: Backup,
   closePolicy: RestoreArguments['ending'],
 ): RestoreSessionImpact {
+  const { session_ids, session_marks } = forecast
   const present = new Map(session_ids.map((id, index) => [BigInt.asIntN(64, BigInt(id)), session_marks?.[index]]))
   const shared = [...present.keys()].filter((id) => backup.sessionIds.has(id))
   const changed = shared.filter((id) => present.get(id) !== backup.marks?.markOf(id))
@@ -29,7 +30,7 @@ export function predictRestoreSessionImpact(
     )
   }
   const unknownCount = backup.sessionIds.size - shared.length
-  if (unknownCount > 0 && closePolicy === 'changed') {
+  if (unknownCount > 0 && closePolicy === 'changed' && !continuesBackup(forecast, backup, shared.length > 0)) {
     warnings.push(
       `the backup brings back ${pluralize(unknownCount, 'session')} that these servers do not know. If their programs still run, ${RISK}. --end-sessions ends all sessions`,
     )
@@ -40,4 +41,14 @@ export function predictRestoreSessionImpact(
     changedCount: closePolicy === 'changed' ? endedCount : 0,
     warnings,
   }
+}
+
+/** Whether the servers have made this backup themselves. They then know that its other sessions are closed. */
+function continuesBackup(
+  { history_start, last_zxid, root_marks }: RestoreStatus,
+  backup: Backup,
+  sharesSession: boolean,
+): boolean {
+  if (history_start === undefined || backup.zxid < history_start || backup.zxid > last_zxid) return false
+  return sharesSession || (root_marks ?? []).some((mark) => backup.origin?.rootMarks.has(mark))
 }

@@ -1,6 +1,7 @@
 // Decides which sessions survive a restore. A backup has the sessions of running clients, but their ephemeral nodes are rolled back. A lock
 // released after the backup would return and never be freed, and one acquired after it would vanish while its holder continues. No watch
-// event reports that, so such sessions are closed instead: every client handles a session expiry.
+// event reports that, so such sessions are closed instead: every client handles a session expiry. A session that these servers have closed
+// since the backup stays closed. Only servers that do not continue the backup's history cannot know, and keep it until it times out.
 
 import type { Steps } from '../lib/stepwise-work.ts'
 import { CZXID } from '../nodes/node-fields.ts'
@@ -9,6 +10,12 @@ import type { Database } from './database.ts'
 /** Which sessions of a backup a restore closes. `changed` means those that are still open, but now own different ephemeral nodes. */
 export const SESSION_CLOSE_POLICIES = ['changed', 'none', 'all'] as const
 export type SessionClosePolicy = (typeof SESSION_CLOSE_POLICIES)[number]
+
+export interface SessionRestorePlan {
+  readonly policy: SessionClosePolicy
+  /** Whether the present data descends from the backup. A session that it lacks has then been closed. */
+  readonly isContinued: boolean
+}
 
 const NODES_PER_STEP = 512
 
@@ -62,14 +69,17 @@ export function restoreDependsOnLiveSessions(backup: Database, present: Database
 export function* endRestoredSessions(
   backup: Database,
   present: Database,
-  policy: SessionClosePolicy,
+  { policy, isContinued }: SessionRestorePlan,
   zxid: number,
 ): Steps<number> {
-  let ended = policy === 'all' ? [...backup.sessions.keys()] : []
+  let isChanged = (_id: bigint): boolean => false
   if (restoreDependsOnLiveSessions(backup, present, policy)) {
-    const [then, now] = [yield* EphemeralChecksums.of(backup), yield* EphemeralChecksums.of(present)]
-    ended = [...backup.sessions.keys()].filter((id) => present.sessions.has(id) && then.markOf(id) !== now.markOf(id))
+    const then = yield* EphemeralChecksums.of(backup)
+    const now = yield* EphemeralChecksums.of(present)
+    isChanged = (id) => then.markOf(id) !== now.markOf(id)
   }
+  const mustEnd = (id: bigint): boolean => policy === 'all' || (present.sessions.has(id) ? isChanged(id) : isContinued)
+  const ended = [...backup.sessions.keys()].filter(mustEnd)
   // Keep the longer of the two timeouts, because a client that resumed its session with it trusts its leases for that long.
   for (const [id, timeoutMs] of backup.sessions) backup.sessions.set(id, Math.max(timeoutMs, present.sessions.get(id) ?? 0))
   for (const [index, id] of ended.entries()) {

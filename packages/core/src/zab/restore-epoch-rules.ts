@@ -13,7 +13,7 @@
 
 import { COUNTER_EXHAUSTED, counterOf, epochOf } from '@tskeeper/protocol/basics'
 import type { Database } from '../database/database.ts'
-import type { SessionClosePolicy } from '../database/restored-sessions.ts'
+import type { SessionClosePolicy, SessionRestorePlan } from '../database/restored-sessions.ts'
 import { type RestoreMark, restoreMarkOf } from '../database/stored-restore-mark.ts'
 import { IMPORTED_EPOCH_MAX } from '../membership/reconfig.ts'
 import { CTIME, CZXID, FIRST_CHILD } from '../nodes/node-fields.ts'
@@ -40,6 +40,7 @@ export function skippedEpochsProblem(text: string): string | null {
 export interface RestorePlan extends Omit<RestoreMark, 'zxid'> {
   /** The last epoch before the restored data is served. */
   readonly epoch: number
+  readonly sessions: SessionRestorePlan
 }
 
 /** Decides how `backup` replaces `present`. */
@@ -56,14 +57,13 @@ export function planRestore(backup: Database, present: Database, { ending, skipp
     backupZxid: isContinued && !skipsEpochs ? 0 : backup.lastZxid,
     endsSessions: !isContinued && ending !== 'none',
     skipsEpochs,
+    sessions: { policy: ending, isContinued },
   }
 }
 
 /** Whether `present` descends from `backup`: it once had the backup's state, and has applied every transaction since. */
 function continuesBackupHistory(present: Database, backup: Database): boolean {
-  if (present.lastZxid < backup.lastZxid) return false
-  const mark = restoreMarkOf(present)
-  if ((mark.backupZxid > 0 || mark.skipsEpochs) && backup.lastZxid < mark.zxid) return false
+  if (backup.lastZxid < historyStartOf(present) || backup.lastZxid > present.lastZxid) return false
   // Zxids alone prove nothing, because every installation counts them from the start. Session ids and creation times differ.
   for (const id of backup.sessions.keys()) if (present.sessions.has(id)) return true
   const { tree } = backup
@@ -74,6 +74,28 @@ function continuesBackupHistory(present: Database, backup: Database): boolean {
     if (other !== 0 && tree.nodes.getNumber(node, CZXID) > 0 && isSame(CZXID) && isSame(CTIME)) return true
   }
   return false
+}
+
+/** The zxid from which on the data has one unbroken history. That is 0, unless the backup of another history was restored. */
+function historyStartOf(present: Database): number {
+  const mark = restoreMarkOf(present)
+  return mark.backupZxid > 0 || mark.skipsEpochs ? mark.zxid : 0
+}
+
+/** What a command needs, beside the sessions, to predict the result of `continuesBackupHistory`. */
+export interface HistoryOutline {
+  readonly startZxid: number
+  /** The czxid and the ctime of the root's first children, each pair as one text. */
+  readonly rootMarks: readonly string[]
+}
+
+export function historyOutlineOf(present: Database): HistoryOutline {
+  const { nodes, root } = present.tree
+  const rootMarks: string[] = []
+  let node = nodes.getInt(root, FIRST_CHILD)
+  for (; node !== 0 && rootMarks.length < COMPARED_CHILDREN_MAX; node = nextAfterSubtree(nodes, node, root))
+    rootMarks.push(`${nodes.getNumber(node, CZXID)} ${nodes.getNumber(node, CTIME)}`)
+  return { startZxid: historyStartOf(present), rootMarks }
 }
 
 /** Whether a client that has seen `zxid` may rely on a change of its ephemeral nodes that the restore has undone. */

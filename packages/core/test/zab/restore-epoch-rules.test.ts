@@ -80,6 +80,21 @@ test('a session that outlives a restore keeps the longer timeout that it has got
   const [backup, present] = [installation(1, 1), installation(1, 2)]
   backup.sessions.set(1n, 4000)
   present.sessions.set(1n, 9000)
-  runRemainingSteps(endRestoredSessions(backup, present, 'changed', 3))
+  runRemainingSteps(endRestoredSessions(backup, present, { policy: 'changed', isContinued: true }, 3))
   expect([...backup.sessions]).toEqual([[1n, 9000]])
+})
+
+test.each([
+  { servers: 'that made it', timeMs: 1, ending: 'changed', kept: [] },
+  { servers: 'that made it', timeMs: 1, ending: 'none', kept: [] },
+  { servers: 'of another ensemble', timeMs: 2, ending: 'changed', kept: [1n] },
+  { servers: 'of another ensemble', timeMs: 2, ending: 'all', kept: [] },
+] as const)('a session that only the backup has, on servers $servers with the policy $ending', ({ timeMs, ending, kept }) => {
+  const backup = installation(1, 5)
+  const present = installation(timeMs, 9)
+  backup.sessions.clear()
+  present.sessions.clear()
+  backup.sessions.set(1n, 4000)
+  runRemainingSteps(endRestoredSessions(backup, present, planRestore(backup, present, { ending }).sessions, 10))
+  expect([...backup.sessions.keys()]).toEqual(kept)
 })

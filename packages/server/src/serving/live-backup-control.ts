@@ -1,4 +1,11 @@
-import { type Database, EphemeralChecksums, type RestoreRequest, type SnapshotTarget, type Steps } from '@tskeeper/core'
+import {
+  type Database,
+  EphemeralChecksums,
+  historyOutlineOf,
+  type RestoreRequest,
+  type SnapshotTarget,
+  type Steps,
+} from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { ownerKind } from '@tskeeper/protocol/server'
 import { io } from '@tskeeper/storage/disk/disk-job'
@@ -71,6 +78,7 @@ export class LiveBackupControl implements BackupControl {
     return {
       sessionIds: [...database.sessions.keys()],
       restoredAt: database.restoredAt,
+      history: historyOutlineOf(database),
       pathsWithoutAcl: database.pathsWithoutAcl(),
     }
   }
@@ -185,7 +193,8 @@ export class LiveBackupControl implements BackupControl {
     let restoredAt = 0
     const sessionCount = database.sessions.size
     await target.replaceDatabase(database, { ending, skippedEpochs }, (zxid) => {
-      const why = ending === 'all' ? 'as the operator has asked' : 'because their ephemeral nodes have changed since'
+      const why =
+        ending === 'all' ? 'as the operator has asked' : 'because they were closed, or their ephemeral nodes have changed since'
       if (database.sessions.size < sessionCount)
         logger.warn(`The restore has ended ${sessionCount - database.sessions.size} of the backup's sessions, ${why}`)
       restoredAt = zxid

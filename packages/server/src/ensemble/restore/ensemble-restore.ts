@@ -23,7 +23,7 @@ import {
   planRestore,
   type RestoreRequest,
   restoreDependsOnLiveSessions,
-  type SessionClosePolicy,
+  type SessionRestorePlan,
 } from '@tskeeper/core'
 import { epochEnd, hexText } from '@tskeeper/protocol/basics'
 import { isDiskFullError } from '@tskeeper/storage/disk/full-disk'
@@ -171,19 +171,19 @@ export class EnsembleRestore implements RestoreTarget {
         reject,
       }
       this.pendingRestore = pendingRestore
-      Scheduler.of(runtime).run(this.write(pendingRestore, request.ending), TaskPriority.LOW)
+      Scheduler.of(runtime).run(this.write(pendingRestore, plan.sessions), TaskPriority.LOW)
     })
   }
 
   /** Closes sessions in the restored database and then writes its snapshot, so that a restart finds both changes or neither. */
-  private *write(pendingRestore: PendingRestore, closePolicy: SessionClosePolicy): TaskSteps {
+  private *write(pendingRestore: PendingRestore, sessions: SessionRestorePlan): TaskSteps {
     const { initLimitMs } = this
     const { runtime, replica } = this.member
     const { database, role } = pendingRestore
     // Hold writes during the snapshot, or a lock that changes owner would be missed. The restore would undo those writes anyway.
-    const holdsWrites = restoreDependsOnLiveSessions(database, replica.database, closePolicy)
+    const holdsWrites = restoreDependsOnLiveSessions(database, replica.database, sessions.policy)
     while (holdsWrites && this.pendingRestore === pendingRestore && !role.holdWrites(true)) yield HOLD_WAIT_MS
-    const steps = endRestoredSessions(database, replica.database, closePolicy, database.lastZxid)
+    const steps = endRestoredSessions(database, replica.database, sessions, database.lastZxid)
     while (this.pendingRestore === pendingRestore && steps.next(true).done !== true) yield
     if (this.pendingRestore !== pendingRestore) return
     const beganMs = runtime.clock.monotonicMs()
