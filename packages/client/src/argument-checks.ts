@@ -5,7 +5,7 @@ import { rules } from '@tskeeper/protocol/basics'
 import { badArgumentsError } from './argument-values.ts'
 import { withCallerFrames } from './caller-stack.ts'
 import type { OperationOptions } from './options.ts'
-import { missingHook } from './recipe-hooks.ts'
+import { hooksOf, missingHook } from './recipe-hooks.ts'
 import { type WarningTarget, warn } from './warning-logger.ts'
 
 export { EXPECTED_STAT, hasMaskedPasswordHash, isOpenAcl, withoutTemporaryEntries } from '@tskeeper/protocol'
@@ -58,7 +58,7 @@ export function checkMethods<T extends object>(
     prefix,
     methods,
     { error, warn: (message, owner) => warn(message, clientOf(owner)) },
-    withCallerFrames,
+    (result, owner) => withCallerFrames(result, hooksOf(clientOf(owner) ?? {})?.rethrow),
   )
 }
 

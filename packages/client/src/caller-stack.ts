@@ -7,14 +7,17 @@
 import { framelessErrors, isZooKeeperError, stackApi, type ZooKeeperError } from './errors.ts'
 import { runInMicrotask } from './runtime/microtask.ts'
 
+/** A rejection handler of a public method. */
+export type Rethrow = (error: unknown) => never
+
 /** True within `expectingErrors`. */
 export let isExpectingErrors = false
 /** The number of promises that `rejectWithCallerFrames` and `resolveInOrder` have yet to settle. */
 let delayedCount = 0
 
 /** Wraps the result of a public method. Successes and failures both take one more microtask, so its calls still settle in order. */
-export function withCallerFrames<T>(result: Promise<T>): Promise<T> {
-  return isExpectingErrors ? result : result.then(undefined, rethrowWithCallerFrames)
+export function withCallerFrames<T>(result: Promise<T>, handler: Rethrow = rethrowWithCallerFrames): Promise<T> {
+  return isExpectingErrors ? result : result.then(undefined, handler)
 }
 
 /**
@@ -72,19 +75,26 @@ export function expectingErrors<T>(call: () => T): T {
 }
 
 /** Like `withCallerFrames`, for the `catch` block of an async method, where it costs successes nothing. Call it before the first `await`. */
-export function callerRethrower(): (error: unknown) => never {
-  return isExpectingErrors ? rethrow : rethrowWithCallerFrames
+export function callerRethrower(handler: Rethrow): Rethrow {
+  return isExpectingErrors ? rethrow : handler
 }
 
 function rethrow(error: unknown): never {
   throw error
 }
 
-/** A rejection handler. It leaves the program's own errors as they are. */
-export function rethrowWithCallerFrames(error: unknown): never {
-  if (isZooKeeperError(error)) addCallerFrames(error, rethrowWithCallerFrames)
-  throw error
+/** Makes a rejection handler that also shows the error to `observe`. It leaves the program's own errors as they are. */
+export function makeRethrow(observe: (error: ZooKeeperError) => void): Rethrow {
+  return function handler(error) {
+    if (isZooKeeperError(error)) {
+      observe(error)
+      addCallerFrames(error, handler)
+    }
+    throw error
+  }
 }
+
+export const rethrowWithCallerFrames: Rethrow = makeRethrow(() => {})
 
 /** Leaves out the frame of `handler`, the calling function. */
 function addCallerFrames(error: Error, handler: unknown): void {

@@ -35,6 +35,8 @@ export function installRecipeHooks(client: object, session: Session, chroot: Chr
     defer: (call) => session.deferred.add(call),
     guard: (guard): RequestOptions => ({ [WRITE_GUARD_OPTION]: { serverPath: chroot.toServer(guard.path), ...guard } }),
     onDeletion: (path, listener) => session.deletions.add(chroot.toServer(path), listener),
+    rethrow: session.errors.rethrow,
+    sessionErrorCount: () => session.errors.count,
     onSessionChange: (listener) => session.stateEmitter.onChange(listener),
     createContainer: (path, acl) =>
       session.request(createContainer, path, chroot.toServer(path), {

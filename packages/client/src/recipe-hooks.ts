@@ -112,6 +112,10 @@ export interface RecipeHooks extends LockRequests, QueueRequests {
   guard(guard: WriteGuard): OperationOptions
   /** Sets the node's only listener, for this client and its views. Returns a function that removes it. */
   onDeletion(path: string, listener: DeletionListener): () => void
+  /** The rejection handler for public methods: see `SessionErrors`. */
+  readonly rethrow: (error: unknown) => never
+  /** How many of the program's calls have rejected because a session was lost, or may have been. */
+  sessionErrorCount(): number
   /** Calls the listener after each `state` and `suspect` event. Returns a function that removes it. */
   onSessionChange(listener: () => void): () => void
   /** Returns the node's Stat if the client's most recent request was a read of that node, or else null. */
@@ -141,6 +145,8 @@ const NEEDED: Readonly<Record<Exclude<keyof RecipeHooks, 'addsPins'>, true>> = {
   guard: true,
   onDeletion: true,
   onSessionChange: true,
+  rethrow: true,
+  sessionErrorCount: true,
   createContainer: true,
   createProtected: true,
   watchChildren: true,

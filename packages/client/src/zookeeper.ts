@@ -269,7 +269,7 @@ export class ZooKeeper implements AsyncDisposable {
 
   async #create(path: string, data: DataInput, options: CreateOptions): Promise<CreatedNode> {
     const plan = prepareCreateRequest(path, data, options, this.#chroot)
-    const rethrow = callerRethrower()
+    const rethrow = callerRethrower(this.#session.errors.rethrow)
     try {
       const created = plan.isProtected
         ? await new ProtectedCreate(this.#session, this.#attempts, plan).run(options)
@@ -287,7 +287,7 @@ export class ZooKeeper implements AsyncDisposable {
 
   /** Like `get`, but returns null if the node does not exist. */
   async getOrNull(path: string, options?: WatchOptions): Promise<ReadableValue | null> {
-    const rethrow = callerRethrower()
+    const rethrow = callerRethrower(this.#session.errors.rethrow)
     try {
       return await expectingErrors(() => this.get(path, options))
     } catch (error) {
@@ -362,7 +362,7 @@ export class ZooKeeper implements AsyncDisposable {
     checkPath(path)
     // `/` means the server's root even with a chroot, so that the server refuses the delete and the chroot node survives.
     const serverPath = path === '/' ? '/' : this.#chroot.toServer(path)
-    const rethrow = callerRethrower()
+    const rethrow = callerRethrower(this.#session.errors.rethrow)
     try {
       if (options.recursive === true) await deleteSubtree(this.#session, this.#attempts, path, serverPath, version, options)
       else {
@@ -428,7 +428,7 @@ export class ZooKeeper implements AsyncDisposable {
   /** Applies all operations atomically. Rejects with a `TransactionError` that names the failed operation. */
   async multi(operations: readonly TransactionOperation[], options?: OperationOptions): Promise<TransactionResult[]> {
     const ops = prepareMultiOps(operations, this.#chroot)
-    const rethrow = callerRethrower()
+    const rethrow = callerRethrower(this.#session.errors.rethrow)
     try {
       const results = await this.#requester.repeat(false, options, (limits) =>
         commitDeletingPinChildren(this.#session, this.#attempts, ops, limits),

@@ -35,6 +35,7 @@ export class Requester {
       return this.#session.request(operation, path, serverPath, undefined, watch, options, !isExpectingErrors)
     return withCallerFrames(
       this.repeat(true, options, (limits) => this.#session.request(operation, path, serverPath, undefined, watch, limits)),
+      this.#session.errors.rethrow,
     )
   }
 
@@ -58,6 +59,7 @@ export class Requester {
       return this.#session.request(operation, path, serverPath, body, null, options, !isExpectingErrors)
     return withCallerFrames(
       this.repeat(false, options, (limits) => this.#session.request(operation, path, serverPath, body, null, limits)),
+      this.#session.errors.rethrow,
     )
   }
 

@@ -48,6 +48,8 @@ export class Request<Body, Result> implements RequestContent<Body> {
   xid = 0
   /** Who gets the outcome: the session's own callbacks, or a promise of the library or of the program. See `caller-stack.ts`. */
   recipient: 'session' | 'library' | 'program' = 'session'
+  /** Gets the error that the program gets. Null unless the program is the recipient. */
+  errorObserver: { note(error: ZooKeeperError): void } | null = null
   /** Whether this is a linearizable read, which must be preceded by a `ReadFence`. */
   isLinearizable = false
   /** For a write whose node is checked before it is sent: see `WriteGuards`. */
@@ -107,6 +109,7 @@ export class Request<Body, Result> implements RequestContent<Body> {
     this.status = RequestStatus.settled
     this.encoded = null
     if (this.onSettled !== null) this.onSettled(error)
+    this.errorObserver?.note(error)
     if (this.recipient === 'program') rejectWithCallerFrames(this.#resolve, this.#reject, error)
     else if (this.recipient === 'library') resolveInOrder(this.#reject, error)
     else this.#reject(error)

@@ -55,6 +55,7 @@ import { DeletionListeners } from './deletion-listeners.ts'
 import { ReadFence } from './read-fence.ts'
 import { isRefusal, RequestRecovery } from './request-recovery.ts'
 import { SessionCloser, type SessionCloserOwner } from './session-closer.ts'
+import { SessionErrors } from './session-errors.ts'
 import { SessionLiveness } from './session-liveness.ts'
 import { StateEmitter } from './state-emitter.ts'
 import { UnsentRequestQueue } from './waiting-requests.ts'
@@ -104,6 +105,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   /** Counts a delete when it has succeeded, whereas `pathWrites` counts a write when it is submitted. */
   readonly deletedPaths: WriteTracker = new WriteTracker(deletedPathsOf)
   readonly deletions: DeletionListeners = new DeletionListeners()
+  readonly errors: SessionErrors = new SessionErrors(this)
   /** Event paths are relative to this chroot. */
   readonly chroot: Chroot
   readonly deferred: DeferredCalls = new DeferredCalls()
@@ -266,6 +268,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     return new Promise((resolve, reject) => {
       const request = new Request(operation, path, serverPath, body, watch, resolve, reject) as unknown as AnyRequest
       request.recipient = showsCaller ? 'program' : 'library'
+      if (showsCaller) request.errorObserver = this.errors
       request.credentialCount = this.#auth.count
       if (operation.isWrite) this.pathWrites.record(request)
       if (options.linearizable === true) request.isLinearizable = !operation.isWrite

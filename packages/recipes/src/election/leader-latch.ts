@@ -7,6 +7,7 @@ import {
 } from '../argument-rules.ts'
 import { checks, layouts } from '../client-internals.ts'
 import { acquireLease } from '../lock/acquire-lease.ts'
+import { HeldLease } from '../lock/held-lease.ts'
 import type { Lease } from '../lock/lease.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { validateRecipePath } from '../nodes/directory.ts'
@@ -147,7 +148,7 @@ export class LeaderLatch implements AsyncDisposable {
 
   /** Waits in the wait queue, leads for one term, and releases the leadership. */
   async #serve(signal: AbortSignal): Promise<void> {
-    const leadership = await acquireLease(this.#zk, this.#waitQueue, blockedByPredecessor, { signal })
+    const leadership = HeldLease.lent(await acquireLease(this.#zk, this.#waitQueue, blockedByPredecessor, { signal }))
     this.#state.set({ type: 'leading', leadership })
     await untilAborted(leadership.signal, signal)
     this.#state.set(WAITING)

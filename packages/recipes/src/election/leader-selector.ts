@@ -2,6 +2,7 @@ import { type ZooKeeper } from '@tskeeper/client'
 import { checkRecipeArguments, rules, waitOptionsRule } from '../argument-rules.ts'
 import { checks, layouts, loggerOf } from '../client-internals.ts'
 import { acquireLease } from '../lock/acquire-lease.ts'
+import { HeldLease } from '../lock/held-lease.ts'
 import type { Lease } from '../lock/lease.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { validateRecipePath } from '../nodes/directory.ts'
@@ -138,7 +139,7 @@ export class LeaderSelector {
     // Do not call `lead` after an abort, because it could wait forever for the abort event.
     if (signal.aborted) return
     try {
-      await lead(term)
+      await lead(HeldLease.lent(term))
     } catch (error) {
       if (!term.signal.aborted) throw error
       if (!isCausedByAbort(error, term.signal))

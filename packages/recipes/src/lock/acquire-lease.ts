@@ -14,6 +14,7 @@ import {
   type WaitQueueOptions,
   waitUntilUnblocked,
 } from '../wait-queue/contender-node.ts'
+import { HeldLease } from './held-lease.ts'
 import { NodeLease } from './node-lease.ts'
 
 /**
@@ -26,7 +27,7 @@ export function acquireLease(
   blocker: BlockingRule,
   wait: WaitOptions | undefined,
 ): Promise<NodeLease> {
-  return contend(zk, options, blocker, wait, true) as Promise<NodeLease>
+  return contend(zk, options, blocker, wait, true, asItIs) as Promise<NodeLease>
 }
 
 /** As `acquireLease`, but gives null instead of waiting for others. */
@@ -36,17 +37,33 @@ export function tryAcquireLease(
   blocker: BlockingRule,
   wait: WaitOptions | undefined,
 ): Promise<NodeLease | null> {
-  return contend(zk, options, blocker, withDefaultDeadline(zk, wait), false)
+  return contend(zk, options, blocker, withDefaultDeadline(zk, wait), false, asItIs)
 }
 
+/** As `acquireLease`, for a lease that goes to the program. */
+export function acquireForProgram(...[zk, options, blocker, wait]: Parameters<typeof acquireLease>): Promise<HeldLease> {
+  return contend(zk, options, blocker, wait, true, forProgram) as Promise<HeldLease>
+}
+
+/** As `tryAcquireLease`, for a lease that goes to the program. */
+export function tryAcquireForProgram(
+  ...[zk, options, blocker, wait]: Parameters<typeof acquireLease>
+): Promise<HeldLease | null> {
+  return contend(zk, options, blocker, withDefaultDeadline(zk, wait), false, forProgram)
+}
+
+const asItIs = (_: ZooKeeper, lease: NodeLease): NodeLease => lease
+const forProgram = (zk: ZooKeeper, lease: NodeLease): HeldLease => HeldLease.acquired(zk, lease)
+
 /** A free lock never reads `cancellation.signal`, whose creation would cost more than a request. */
-async function contend(
+async function contend<Granted>(
   zk: ZooKeeper,
   options: WaitQueueOptions,
   blocker: BlockingRule,
   wait: WaitOptions | undefined,
   waitsForOthers: boolean,
-): Promise<NodeLease | null> {
+  wrap: (zk: ZooKeeper, lease: NodeLease) => Granted,
+): Promise<Granted | null> {
   using cancellation = cancellationOf(zk, `${waitsForOthers ? 'waiting' : 'asking'} for ${options.directory}`, wait)
   for (;;) {
     // Always yield once, so that the create follows the delete of an earlier `close`, and a call that is aborted at once sends nothing.
@@ -67,7 +84,7 @@ async function contend(
         }
       }
       const lease = new NodeLease(contender)
-      if (!lease.isOver) return lease
+      if (!lease.isOver) return wrap(zk, lease)
       await unlessAborted(cancellation?.signal ?? null, lease.release())
     } catch (error) {
       deleteContenderLater(contender ?? joining)

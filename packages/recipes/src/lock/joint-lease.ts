@@ -3,15 +3,15 @@ import { LEASE_METHOD_SIGNATURES } from '../argument-rules.ts'
 import { checks } from '../client-internals.ts'
 import { awaitCleanup, type CleanupOptions } from '../session/cancellation.ts'
 import { LeaseLossSignal } from '../session/lease-loss-signal.ts'
-import { auditLease, type Lease, type Loss, leaseAsJson } from './lease.ts'
+import { auditLease, HeldLease, type InnerLease } from './held-lease.ts'
+import { type Lease, type Loss, leaseAsJson } from './lease.ts'
 
 /** Combines several leases. It is lost when any of them is lost, and releases them in reverse order. */
-export class JointLease implements Lease {
-  readonly #path: string
-  readonly #leases: readonly Lease[]
+export class JointLease implements InnerLease {
+  readonly path: string
+  readonly leases: readonly Lease[]
   readonly #zk: ZooKeeper
-  /** False for several locks, whose tokens are unrelated: the next holder of one lock can have a smaller token than another's. */
-  readonly #hasToken: boolean
+  readonly #parts: 'permits' | 'locks'
   /** Reading a lease's `aborted` checks its session. If the lease is lost, its abort listener aborts this signal, too. */
   readonly #loss = new LeaseLossSignal(() => void this.leases.some((lease) => lease.signal.aborted))
   readonly #stops: (() => void)[] = []
@@ -22,26 +22,26 @@ export class JointLease implements Lease {
   }
 
   constructor(path: string, leases: readonly Lease[], zk: ZooKeeper, parts: 'permits' | 'locks') {
-    const [first] = leases
-    this.#hasToken = parts === 'permits' || (leases.length === 1 && (!(first instanceof JointLease) || first.#hasToken))
+    this.path = path
+    this.leases = leases
     this.#zk = zk
-    this.#path = path
-    this.#leases = leases
+    this.#parts = parts
     for (const lease of leases) this.#follow(lease.signal)
   }
 
-  /** A getter like those of other leases, because `{ ...lease, deadlineMs }` would have a field as an unknown option. */
-  get path(): string {
-    return this.#path
+  get lockLeases(): readonly Lease[] | undefined {
+    return this.#parts === 'locks' ? this.leases : undefined
   }
 
-  get leases(): readonly Lease[] {
-    return this.#leases
+  /** False for several locks, whose tokens are unrelated: the next holder of one lock can have a smaller token than another's. */
+  get hasToken(): boolean {
+    if (this.#parts === 'permits') return true
+    return this.leases.length === 1 && this.leases.every((lease) => HeldLease.unwrap(lease)?.hasToken !== false)
   }
 
   /** The largest of the leases' tokens. */
   get fencingToken(): bigint {
-    if (!this.#hasToken) {
+    if (!this.hasToken) {
       const message = `the lease of ${this.path} has no single fencingToken: give each resource the token of its own lock, from lease.leases`
       throw new ZooKeeperError('BAD_ARGUMENTS', message)
     }
@@ -64,8 +64,8 @@ export class JointLease implements Lease {
 
   toJSON(key?: string): object {
     const { path, leases } = this
-    if (key === undefined) return Object.assign(checks.copyForTestSnapshot(this), { path, leases })
-    return this.#hasToken ? leaseAsJson(this, key, { leases }) : { path, leases }
+    if (key === undefined) return checks.copyForTestSnapshot(this)
+    return this.hasToken ? leaseAsJson(this, key, { leases }) : { path, leases }
   }
 
   [Symbol.asyncDispose](): Promise<void> {

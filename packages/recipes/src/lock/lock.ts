@@ -15,8 +15,9 @@ import { childPath, listDirectory, readNode, validateRecipePath } from '../nodes
 import { type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 import { blockedByPredecessor, contenderData, sortWaitQueue, type WaitQueueOptions } from '../wait-queue/contender-node.ts'
 import { exclusiveLockMarkers, type LayoutOptions } from '../wait-queue/node-name-layout.ts'
-import { acquireLease, tryAcquireLease } from './acquire-lease.ts'
-import { type Acquirable, type Lease, withLease } from './lease.ts'
+import { acquireForProgram, tryAcquireForProgram } from './acquire-lease.ts'
+import { withLease } from './held-lease.ts'
+import type { Acquirable, Lease } from './lease.ts'
 
 /** Options of a lock. */
 export interface LockOptions extends AccessOptions, LayoutOptions {
@@ -97,12 +98,12 @@ export class Lock implements Acquirable {
    * message of `TIMEOUT` names the node at the head of the wait queue and the number of waiters, as last seen.
    */
   acquire(options?: WaitOptions): Promise<Lease> {
-    return acquireLease(this.#zk, this.#waitQueue, blockedByPredecessor, options)
+    return acquireForProgram(this.#zk, this.#waitQueue, blockedByPredecessor, options)
   }
 
   /** Acquires the lock if it is free now. Returns null otherwise. */
   tryAcquire(options?: WaitOptions): Promise<Lease | null> {
-    return tryAcquireLease(this.#zk, this.#waitQueue, blockedByPredecessor, options)
+    return tryAcquireForProgram(this.#zk, this.#waitQueue, blockedByPredecessor, options)
   }
 
   /**

@@ -2,8 +2,9 @@ import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { LOCK_METHOD_SIGNATURES, rules } from '../argument-rules.ts'
 import { checks } from '../client-internals.ts'
 import { Cancellation, untilDoneOrAborted, type WaitOptions, withDefaultDeadline } from '../session/cancellation.ts'
+import { HeldLease, withLease } from './held-lease.ts'
 import { JointLease, releaseAllLeases } from './joint-lease.ts'
-import { type Acquirable, type Lease, withLease } from './lease.ts'
+import type { Acquirable, Lease } from './lease.ts'
 import { LOCK_OPTIONS_RULE, Lock, type LockOptions } from './lock.ts'
 import { ReentrantLock } from './reentrant-lock.ts'
 
@@ -79,7 +80,7 @@ export class MultiLock implements Acquirable {
     try {
       for (const lock of this.#locks) leases.push(await lock.acquire({ signal }))
       for (const lease of leases) lease.signal.throwIfAborted()
-      return new JointLease(this.path, leases, this.#zk, 'locks')
+      return this.#join(leases)
     } catch (error) {
       await untilDoneOrAborted(signal, releaseAllLeases(leases))
       signal.throwIfAborted()
@@ -98,7 +99,7 @@ export class MultiLock implements Acquirable {
         if (lease === null) break
         leases.push(lease)
       }
-      if (leases.length === this.#locks.length) return new JointLease(this.path, leases, this.#zk, 'locks')
+      if (leases.length === this.#locks.length) return this.#join(leases)
     } catch (error) {
       await untilDoneOrAborted(signal, releaseAllLeases(leases))
       signal.throwIfAborted()
@@ -111,6 +112,10 @@ export class MultiLock implements Acquirable {
   /** Runs `task` with all of the locks, as `Lock.withLock` does. Rejects with `LEASE_LOST` if any of them was lost. */
   withLock<T>(task: (lease: MultiLease) => Promise<T> | T, options?: WaitOptions): Promise<T> {
     return withLease(this.acquire(options), task)
+  }
+
+  #join(leases: readonly Lease[]): MultiLease {
+    return HeldLease.acquired(this.#zk, new JointLease(this.path, leases, this.#zk, 'locks'))
   }
 }
 

@@ -21,13 +21,14 @@ import { isSessionExpiredError, retryInSession } from '../session/retry.ts'
 import { sessionLossError, sessionStatus, untilDoneOrSessionMayHaveExpired } from '../session/session-monitor.ts'
 import { getOrStat, type SeenNode } from '../session/shared-watch.ts'
 import { type ContenderNode, deleteContender, forgetContender, isContenderLost } from '../wait-queue/contender-node.ts'
-import { type Lease, type Loss, leaseAsJson } from './lease.ts'
+import type { InnerLease } from './held-lease.ts'
+import { type Loss, leaseAsJson } from './lease.ts'
 
 /** How long a connected client waits for evidence. After a process pause, that includes the time to replace its stale connection. */
 const EVIDENCE_WAIT_MS = 2_000
 
 /** A lease that is backed by one ephemeral node. */
-export class NodeLease implements Lease {
+export class NodeLease implements InnerLease {
   readonly #node: ContenderNode
   readonly #fencingToken: bigint
   readonly #checkSession = (): void => this.#noteSessionStatus()

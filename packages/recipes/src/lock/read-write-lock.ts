@@ -14,8 +14,9 @@ import { unlessAborted, type WaitOptions, withCancellation } from '../session/ca
 import { type BlockingRule, blockedByPredecessor, contenderData, type WaitQueueOptions } from '../wait-queue/contender-node.ts'
 import { exclusiveLockMarkers, isKazooLayout, type LayoutOptions } from '../wait-queue/node-name-layout.ts'
 import { parseSequentialName } from '../wait-queue/sequence.ts'
-import { acquireLease, tryAcquireLease } from './acquire-lease.ts'
-import { type Acquirable, type Lease, withLease } from './lease.ts'
+import { acquireForProgram, tryAcquireForProgram } from './acquire-lease.ts'
+import { HeldLease, withLease } from './held-lease.ts'
+import type { Acquirable, Lease } from './lease.ts'
 import { NodeLease } from './node-lease.ts'
 
 /** One side of a read/write lock. */
@@ -101,11 +102,12 @@ export class ReadWriteLock {
    * ```
    */
   async downgrade(writing: Lease, options?: WaitOptions): Promise<Lease> {
+    const inner = HeldLease.unwrap(writing)
     const written =
-      writing instanceof NodeLease
+      inner instanceof NodeLease
         ? parseSequentialName(nodeNameOf(writing.path), [layouts.WRITE_LOCK_MARKER, layouts.KAZOO_LOCK_MARKER])
         : null
-    if (!(writing instanceof NodeLease) || written === null || parentPathOf(writing.path) !== this.path) {
+    if (!(inner instanceof NodeLease) || written === null || parentPathOf(writing.path) !== this.path) {
       throw new ZooKeeperError('BAD_ARGUMENTS', `${writing.path} is no lease of the write side of ${this.path}`, {
         path: writing.path,
       })
@@ -118,11 +120,12 @@ export class ReadWriteLock {
       )
     }
     const end = name.lastIndexOf(kind)
-    const exchanging = writing.exchange(`${name.slice(0, end)}${this.#readKind}${name.slice(end + kind.length)}`)
+    const exchanging = inner.exchange(`${name.slice(0, end)}${this.#readKind}${name.slice(end + kind.length)}`)
     try {
-      return await withCancellation(this.#zk, `downgrading ${writing.path}`, options, (signal) =>
+      const reading = await withCancellation(this.#zk, `downgrading ${writing.path}`, options, (signal) =>
         unlessAborted(signal, exchanging),
       )
+      return HeldLease.acquired(this.#zk, reading)
     } catch (error) {
       // Release whichever lease remains, in the background. If the server refuses that too, the node disappears with its session.
       exchanging
@@ -157,11 +160,11 @@ class Side implements LockSide {
   }
 
   acquire(options?: WaitOptions): Promise<Lease> {
-    return acquireLease(this.#zk, this.#waitQueue, this.#blocker, options)
+    return acquireForProgram(this.#zk, this.#waitQueue, this.#blocker, options)
   }
 
   tryAcquire(options?: WaitOptions): Promise<Lease | null> {
-    return tryAcquireLease(this.#zk, this.#waitQueue, this.#blocker, options)
+    return tryAcquireForProgram(this.#zk, this.#waitQueue, this.#blocker, options)
   }
 
   withLock<T>(task: (lease: Lease) => Promise<T> | T, options?: WaitOptions): Promise<T> {

@@ -16,7 +16,8 @@ import {
   untilDoneOrAborted,
   type WaitOptions,
 } from '../session/cancellation.ts'
-import { type Lease, type Loss, leaseAsJson, lossShownBy, withLease } from './lease.ts'
+import { auditLease, HeldLease, type InnerLease, withLease } from './held-lease.ts'
+import { type Lease, type Loss, leaseAsJson } from './lease.ts'
 import { LOCK_OPTIONS_RULE, Lock, type LockOptions } from './lock.ts'
 import { NodeLease } from './node-lease.ts'
 
@@ -25,6 +26,8 @@ interface Hold {
   readonly lease: Promise<Lease>
   isGranted: boolean
   entries: number
+  /** Whether a call of the owner has rejected because the lease was lost. */
+  isLossReported: boolean
   /** Ends the acquisition when the last waiting caller has given up. */
   readonly giveUp: AbortController
   /** Passes the acquisition's last view of the wait queue to the timeout errors of all waiting callers. */
@@ -116,8 +119,11 @@ export class ReentrantLock {
     cancellation.inner = hold.isGranted ? null : (hold.waiting ?? null)
     try {
       const lease = await unlessAborted(cancellation.signal, hold.lease)
-      if (lease.signal.aborted) throw lost(this.path, lease)
-      return new Entry(this.#zk, lease, hold, () => this.#leave(owner, hold))
+      if (lease.signal.aborted) {
+        hold.isLossReported = true
+        throw lost(this.path, lease)
+      }
+      return HeldLease.acquired(this.#zk, new Entry(this.#zk, lease, hold, () => this.#leave(owner, hold)))
     } catch (error) {
       await untilDoneOrAborted(cancellation.signal, this.#leave(owner, hold))
       throw error
@@ -131,7 +137,13 @@ export class ReentrantLock {
     const lease = await this.#lock.tryAcquire(options)
     if (lease === null) return null
     if (!this.#holds.has(owner)) {
-      this.#holds.set(owner, { lease: Promise.resolve(lease), isGranted: true, entries: 0, giveUp: new AbortController() })
+      this.#holds.set(owner, {
+        lease: Promise.resolve(lease),
+        isGranted: true,
+        entries: 0,
+        isLossReported: false,
+        giveUp: new AbortController(),
+      })
       return this.acquire(owner, options)
     }
     // The same owner called `acquire` meanwhile, and that call is queued behind this lease. Release the lease, so that the owner
@@ -156,7 +168,7 @@ export class ReentrantLock {
     // Always record the wait queue for timeout errors, because a later call of the owner may have a deadline.
     waiting.isTimed = true
     const lease = this.#lock.acquire({ signal: waiting.signal })
-    const hold: Hold = { lease, isGranted: false, entries: 0, giveUp, waiting }
+    const hold: Hold = { lease, isGranted: false, entries: 0, isLossReported: false, giveUp, waiting }
     this.#holds.set(owner, hold)
     const granted = (): void => {
       hold.isGranted = true
@@ -178,13 +190,12 @@ export class ReentrantLock {
 }
 
 /** One acquisition of the shared lease. Releasing it twice counts once. */
-class Entry implements Lease {
+class Entry implements InnerLease {
   readonly #zk: ZooKeeper
   readonly #lease: Lease
   readonly #hold: Hold
   readonly #leave: () => Promise<void>
   #left: Promise<void> | null = null
-  #audited: NodeLease | null = null
   /** The verdict at the release, if other acquisitions kept the node. Later losses do not concern this one. */
   #earlyVerdict: Promise<Loss> | Loss | undefined
 
@@ -211,18 +222,26 @@ class Entry implements Lease {
     return this.#lease.signal
   }
 
+  get isLossReported(): boolean {
+    return this.#hold.isLossReported
+  }
+
   release(options?: CleanupOptions): Promise<void> {
-    if (this.#left === null && this.#audited !== null && this.#hold.entries > 1)
-      this.#earlyVerdict = this.signal.aborted ? this.#audited.confirm() : null
+    const shared = HeldLease.unwrap(this.#lease)
+    if (this.#left === null && shared instanceof NodeLease && this.#hold.entries > 1)
+      this.#earlyVerdict = this.signal.aborted ? shared.confirm() : null
     this.#left ??= checks.withCallerFrames(this.#leave())
     return awaitCleanup(this.#zk, `the release of ${this.path}`, options, this.#left)
   }
 
-  startAudit(): () => Promise<Loss> | Loss {
-    if (!(this.#lease instanceof NodeLease)) return () => lossShownBy(this.signal)
-    this.#audited = this.#lease
-    const verdict = this.#lease.startAudit()
-    return () => (this.#earlyVerdict === undefined ? verdict() : this.#earlyVerdict)
+  startAudit(): () => Promise<Loss> {
+    const verdict = auditLease(this.#lease)
+    return async () => {
+      const loss = await (this.#earlyVerdict === undefined ? verdict() : this.#earlyVerdict)
+      // Only a call that reports a loss asks for the verdict.
+      if (loss !== null) this.#hold.isLossReported = true
+      return loss
+    }
   }
 
   toJSON(key?: string): object {

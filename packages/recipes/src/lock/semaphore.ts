@@ -36,8 +36,9 @@ import { semaphoreRefusal } from '../wait-queue/mixed-recipes.ts'
 import { exclusiveLockMarkers, isKazooLayout, type LayoutOptions } from '../wait-queue/node-name-layout.ts'
 import { parseSequence } from '../wait-queue/sequence.ts'
 import { acquireLease, tryAcquireLease } from './acquire-lease.ts'
+import { HeldLease, type InnerLease, withLease } from './held-lease.ts'
 import { JointLease } from './joint-lease.ts'
-import { type Lease, releaseLeaseOnDispose, withLease } from './lease.ts'
+import { type Lease, releaseLeaseOnDispose } from './lease.ts'
 import { NodeLease } from './node-lease.ts'
 import { createPermits, type SemaphoreLayout, type TentativePermits, tryShortcut } from './permit-shortcut.ts'
 import { RequestOrder } from './semaphore-requests.ts'
@@ -149,7 +150,7 @@ export class Semaphore {
       await untilConnected(this.#zk, signal)
       try {
         const lease = await this.#acquireOnce(permits, cancellation)
-        if (!lease.signal.aborted) return lease
+        if (!lease.signal.aborted) return HeldLease.acquired(this.#zk, lease)
         await unlessAborted(signal, lease.release())
       } catch (error) {
         if (!isContenderLost(error)) throw error
@@ -173,14 +174,14 @@ export class Semaphore {
       }
       const tentative = await this.#tryShortcut(permits, order.isBehind, signal)
       order.setContended(!tentative.isGranted)
-      if (tentative.isGranted) return this.#hold(tentative.nodes, signal, tentative.names)
+      if (tentative.isGranted) return HeldLease.acquired(this.#zk, await this.#hold(tentative.nodes, signal, tentative.names))
       await unlessAborted(signal, Promise.all(tentative.nodes.map(deleteContender)))
       // Concurrent calls can all fail because of each other's nodes. So a call gives up only on what it reads after it has deleted
       // its own, and the last one finds the permits free.
       while (await this.#isAvailable(permits, signal)) {
         await unlessAborted(signal, order.isBehind)
         const lease = await this.#retryAtQuota(signal, () => this.#tryInTurn(permits, order, signal))
-        if (lease !== null) return lease
+        if (lease !== null) return HeldLease.acquired(this.#zk, lease)
       }
       return null
     })
@@ -228,7 +229,7 @@ export class Semaphore {
   }
 
   /** Takes the permits through the wait queue, unless that means waiting. */
-  async #tryInTurn(permits: number, order: RequestOrder, signal: AbortSignal): Promise<Lease | null> {
+  async #tryInTurn(permits: number, order: RequestOrder, signal: AbortSignal): Promise<InnerLease | null> {
     const turn = await tryAcquireLease(this.#zk, this.#layout.requests, blockedByPredecessor, { signal })
     if (turn === null) return null
     await using _ = releaseLeaseOnDispose(turn, signal)
@@ -241,7 +242,7 @@ export class Semaphore {
   }
 
   /** Takes the shortcut. Failing that, waits for its turn in the wait queue, and then until enough permits are free. */
-  async #acquireOnce(permits: number, cancellation: Cancellation): Promise<Lease> {
+  async #acquireOnce(permits: number, cancellation: Cancellation): Promise<InnerLease> {
     const { signal } = cancellation
     cancellation.lastSeenWaitQueue = null
     cancellation.isHeadWaiting = true
@@ -321,7 +322,7 @@ export class Semaphore {
    * Creates permits that the caller has found free during its turn, and ends the turn. One check of the turn after the last create
    * is enough, because the event for a lost turn arrives before the reply to any later create.
    */
-  async #takeInTurn(permits: number, turn: Lease, signal: AbortSignal): Promise<Lease> {
+  async #takeInTurn(permits: number, turn: Lease, signal: AbortSignal): Promise<InnerLease> {
     const nodes = await createPermits(this.#zk, this.#layout.permits, permits, signal).catch((error: unknown) => {
       throw turn.signal.aborted && !signal.aborted ? this.#turnLostError(turn.signal) : error
     })
@@ -334,10 +335,15 @@ export class Semaphore {
     return this.#hold(nodes, signal)
   }
 
+  #join(permits: readonly NodeLease[]): JointLease {
+    const leases = permits.map((permit) => HeldLease.lent(permit))
+    return new JointLease(this.path, leases, this.#zk, 'permits')
+  }
+
   /** Makes one lease of granted permits, unless another recipe uses the path. */
-  async #hold(nodes: readonly ContenderNode[], signal: AbortSignal, names?: readonly string[]): Promise<Lease> {
+  async #hold(nodes: readonly ContenderNode[], signal: AbortSignal, names?: readonly string[]): Promise<InnerLease> {
     const leases = nodes.map((node) => new NodeLease(node))
-    const lease = leases.length === 1 && leases[0] ? leases[0] : new JointLease(this.path, leases, this.#zk, 'permits')
+    const lease = leases.length === 1 && leases[0] ? leases[0] : this.#join(leases)
     try {
       const kind = { isKazoo: this.#isKazoo, isSingle: this.permitsMax === 1 }
       const refusal = await semaphoreRefusal(this.#zk, this.path, kind, signal, names)

@@ -3,7 +3,17 @@
 import { inspect } from 'node:util'
 import { type ClientOptions, isZooKeeperError, nodeRuntime, type ZooKeeper } from '@tskeeper/client'
 import { describe, expect, test } from 'vitest'
-import { type Lease, Lock, MultiLock, ReadWriteLock, ReentrantLock, Semaphore, type WaitOptions } from '../../src/index.ts'
+import {
+  FifoQueue,
+  LeaderLatch,
+  type Lease,
+  Lock,
+  MultiLock,
+  ReadWriteLock,
+  ReentrantLock,
+  Semaphore,
+  type WaitOptions,
+} from '../../src/index.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
 type Task = (lease: Lease) => Promise<string>
@@ -166,8 +176,8 @@ test('a nested acquisition is judged by the time until its own release', async (
   await using world = await start()
   const inner = async (zk: ZooKeeper, task: Task): Promise<string> => {
     const lock = new ReentrantLock(zk, '/app/a')
-    await using _ = await lock.acquire('me')
-    return await lock.withLock('me', task)
+    const outer = await lock.acquire('me')
+    return await lock.withLock('me', task).finally(() => outer.release())
   }
   expect(await outcomeOf(world, inner, takeAway)).toMatchObject(LOST)
   expect(await outcomeOf(world, inner, (scene) => scene.lease.release().then(() => takeAway(scene)))).toBe('done')
@@ -289,4 +299,129 @@ test.each(['lock', 'multi-lock'])("a check of the %s's nodes fences a former hol
   })
   await expect(late).rejects.toMatchObject({ code: 'NO_NODE', failedIndex: 0 })
   expect((await next.get('/sum')).text()).toBe('10')
+})
+
+const ACQUISITIONS: Readonly<Record<string, (zk: ZooKeeper) => Promise<Lease | null>>> = {
+  lock: (zk) => new Lock(zk, '/app/a').acquire(),
+  'tried lock': (zk) => new Lock(zk.at('/app'), '/a').tryAcquire(),
+  reader: (zk) => new ReadWriteLock(zk, '/app/a').read.acquire(),
+  'tried writer': (zk) => new ReadWriteLock(zk, '/app/a').write.tryAcquire(),
+  'downgraded writer': async (zk) => {
+    const lock = new ReadWriteLock(zk, '/app/a')
+    return lock.downgrade(await lock.write.acquire())
+  },
+  'reentrant lock': (zk) => new ReentrantLock(zk, '/app/a').acquire('me'),
+  'tried reentrant lock': (zk) => new ReentrantLock(zk, '/app/a').tryAcquire('me'),
+  permit: (zk) => new Semaphore(zk, '/app/a', { permitsMax: 1 }).acquire(),
+  'two tried permits': (zk) => new Semaphore(zk, '/app/a', { permitsMax: 3 }).tryAcquire({ permits: 2 }),
+  'multi-lock': (zk) => MultiLock.of(zk, ['/app/a', '/app/b']).acquire(),
+  'tried multi-lock of one': (zk) => MultiLock.of(zk, ['/app/a']).tryAcquire(),
+}
+
+/** Returns the outcome of a block under `await using` that calls `act`, for each kind of lease. */
+async function outcomesOfBlocks(act: (scene: Scene) => unknown, options?: ClientOptions): Promise<unknown[]> {
+  await using world = await start()
+  const outcomes: unknown[] = []
+  for (const acquire of Object.values(ACQUISITIONS)) {
+    const block = async (zk: ZooKeeper, task: Task) => {
+      await using lease = (await acquire(zk)) ?? expect.unreachable()
+      return await task(lease)
+    }
+    outcomes.push(await outcomeOf(world, block, act, options))
+  }
+  return outcomes
+}
+
+const forEachBlock = (outcome: unknown) => Object.keys(ACQUISITIONS).map(() => outcome)
+const deleteNode = ({ operator, node }: Scene) => operator.delete(node)
+const expire = ({ world, zk }: Scene) => world.expire(zk)
+
+describe('await using', () => {
+  test.each<[string, (scene: Scene) => unknown]>([
+    ['the node is deleted', deleteNode],
+    ['the session expires', expire],
+    ['the block releases a lost lease', (scene) => deleteNode(scene).then(() => scene.lease.release())],
+    ['the block has only printed the lease', (scene) => deleteNode(scene).then(() => inspect(scene.lease))],
+    ['a call has failed for another reason', (scene) => scene.zk.get('/missing').catch(() => expire(scene))],
+    [
+      "only another client's call has failed",
+      async (scene) => {
+        await Promise.all([expire(scene), scene.world.expire(scene.operator)])
+        await scene.operator.get('/app').catch(() => undefined)
+      },
+    ],
+  ])('rejects if %s', async (_, act) => {
+    expect(await outcomesOfBlocks(act)).toEqual(forEachBlock(expect.objectContaining({ code: 'LEASE_LOST' })))
+  })
+
+  test('rejects if the session has expired, and calls succeed in the next one', async () => {
+    const act = (scene: Scene) => expire(scene).then(() => scene.zk.connect().then((zk) => zk.get('/app')))
+    const outcomes = await outcomesOfBlocks(act, { renewSession: true })
+    expect(outcomes).toEqual(forEachBlock(expect.objectContaining({ code: 'LEASE_LOST' })))
+  })
+
+  test.each<[string, (scene: Scene) => unknown]>([
+    ['nothing happens', () => undefined],
+    ['the block releases the lease', ({ lease }) => lease.release()],
+    ['the block closes the client', ({ zk }) => zk.close()],
+    ['the block deletes the directory', ({ zk }) => zk.delete('/app', { recursive: true })],
+    ['the block has read the signal of a lost lease', (scene) => scene.lease.signal && deleteNode(scene)],
+    ['the block has read its path', (scene) => scene.lease.path && deleteNode(scene)],
+    ['the block has spread it', (scene) => ({ ...scene.lease }).signal && deleteNode(scene)],
+    ['the block has passed it to a call', (scene) => scene.zk.exists('/', scene.lease).then(() => deleteNode(scene))],
+  ])('stays quiet if %s', async (_, act) => {
+    expect(await outcomesOfBlocks(act)).toEqual(forEachBlock('done'))
+  })
+
+  test.each<[string, (zk: ZooKeeper) => Promise<unknown>]>([
+    ['a read', (zk) => zk.get('/app')],
+    ['a create', (zk) => zk.create('/app/x')],
+    ['a transaction', (zk) => zk.transaction().set('/app', '').commit()],
+    ["a recipe's call", (zk) => new FifoQueue(zk, '/queue').put('job')],
+  ])('keeps the error with which %s has reported the expiry', async (_, call) => {
+    const outcomes = await outcomesOfBlocks((scene) => expire(scene).then(() => call(scene.zk)))
+    expect(outcomes).toEqual(forEachBlock(expect.objectContaining({ code: 'SESSION_EXPIRED' })))
+  })
+
+  test('adds the loss to another error of the block', async () => {
+    const own = new Error('own')
+    const outcomes = await outcomesOfBlocks((scene) => deleteNode(scene).then(() => Promise.reject(own)))
+    expect(outcomes).toMatchObject(forEachBlock({ suppressed: own, error: { code: 'LEASE_LOST' } }))
+  })
+
+  test("reports the loss of a lock that is held twice only once, and never that of a leader's term", async () => {
+    await using world = await start()
+    const zk = await world.client()
+    const operator = await world.client()
+    const lock = new ReentrantLock(zk, '/app/a')
+    await using latch = new LeaderLatch(zk, '/app/b')
+    const block = async () => {
+      await using _term = await latch.whenLeading()
+      await using _outer = await lock.acquire('me')
+      await using _inner = await lock.acquire('me')
+      for (const path of await zk.getEphemerals('/app')) await operator.delete(path)
+      await zk.sync()
+    }
+    await expect(block()).rejects.toMatchObject({ code: 'LEASE_LOST' })
+  })
+})
+
+test('a copy of each kind of lease has its signal, path and token, and stops a write once the lease has ended', async () => {
+  await using world = await start()
+  const zk = await world.client()
+  const queue = new FifoQueue(zk, '/queue')
+  await using latch = new LeaderLatch(zk, '/latch')
+  const others = [() => latch.whenLeading(), () => queue.put('job').then(() => queue.take())]
+  for (const acquire of [...Object.values(ACQUISITIONS), ...others]) {
+    await zk.delete('/app', { recursive: true, missingOk: true })
+    await zk.create('/app')
+    const lease = (await acquire(zk)) ?? expect.unreachable()
+    const copy = { ...(lease as Lease & { leases?: readonly Lease[] }) }
+    expect(copy.signal).toBe(lease.signal)
+    expect(copy.path).toBe(lease.path)
+    if (copy.leases?.length !== 2) expect(copy.fencingToken).toBe(lease.fencingToken)
+    await zk.set('/app', 'held', { ...copy, version: 0 })
+    await lease.release()
+    await expect(zk.set('/app', 'late', { ...copy, version: 1 })).rejects.toMatchObject({ code: 'ABORTED' })
+  }
 })

@@ -114,7 +114,7 @@ export function checkMethods<T extends object>(
   prefix: string,
   methods: MethodSignatures<T>,
   reporter: ValidationReporter<T>,
-  wrapPromise?: (result: Promise<unknown>) => Promise<unknown>,
+  wrapPromise?: (result: Promise<unknown>, owner: T) => Promise<unknown>,
 ): void {
   type Entry = Rejecting | Throwing<T> | null
   for (const [name, entry] of Object.entries<Entry>(methods)) {
@@ -133,7 +133,7 @@ export function checkMethods<T extends object>(
       }
       const result = method.apply(this, values)
       // A method may pass on the result of a program's mock, which need not be a promise.
-      return wrap !== undefined && result instanceof Promise ? wrap(result) : result
+      return wrap !== undefined && result instanceof Promise ? wrap(result, this) : result
     }
     Object.defineProperties(checked, { name: { value: name }, length: { value: method.length } })
     Object.defineProperty(prototype, name, { value: checked, writable: true, configurable: true })

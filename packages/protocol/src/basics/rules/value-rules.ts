@@ -314,16 +314,23 @@ export function isAbsent(value: unknown): boolean {
 
 /** Recognizes a lease, a taken entry, and the context of a job or a schedule. Their types make them valid as `{ signal }`. */
 function isLease(value: Fields): boolean {
-  return 'fencingToken' in value && 'signal' in value
+  // The lease of several locks has `leases` instead of a token.
+  return 'signal' in value && ('fencingToken' in value || 'leases' in value)
 }
+
+/** The fields of all kinds of lease and context, except `signal`, `id` and `data`. */
+const LEASE_KEYS = ['fencingToken', 'path', 'leases', 'time', 'attempt', 'firstDueMs', 'attach', 'attachPut', 'failure']
 
 function optionsOfLease(lease: Fields): Fields {
   if (!isPlainObject(lease)) return { signal: lease['signal'] }
-  // A context is a plain object, so a program may have spread it into its options. The other keys must still be checked.
-  const { fencingToken: _token, id, path, attempt: _attempt, time: _time, ...rest } = lease
-  const { firstDueMs: _due, attach: _attach, attachPut: _attachPut, ...others } = rest
+  // The program may have spread the lease into its options, so the other keys must still be checked.
+  const others: Record<string, unknown> = { ...lease }
+  for (const key of LEASE_KEYS) delete others[key]
+  // Only a taken entry has data of its own.
+  if ('failure' in lease) delete others['data']
   // Any id but the job's own is the program's key, and probably meant to deduplicate.
-  return id === jobIdOf(String(path)) ? others : { ...others, id }
+  if (lease['id'] === jobIdOf(String(lease['path']))) delete others['id']
+  return others
 }
 
 /** Compares no constructors, because a plain object may come from another realm, as in Jest. */

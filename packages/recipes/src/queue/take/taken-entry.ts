@@ -17,7 +17,7 @@ import {
   waitOptionsRule,
 } from '../../argument-rules.ts'
 import { checks, expectingErrors, layouts, queues } from '../../client-internals.ts'
-import { leaseAsJson } from '../../lock/lease.ts'
+import { leaseAsJson, makeOwnGetters } from '../../lock/lease.ts'
 import { NodeLease } from '../../lock/node-lease.ts'
 import { childPath, ensureDirectory, parentPathOf } from '../../nodes/directory.ts'
 import { hasHiddenPasswords, lastingAcl, nearestAcl } from '../../nodes/existing-acl.ts'
@@ -120,6 +120,8 @@ const RELEASE: Rule = {
  * `create` and `delete` on an entry, each client counts its own attempts in memory.
  */
 export class TakenEntry implements AsyncDisposable {
+  static readonly #addFields = makeOwnGetters(this.prototype, 'signal', 'fencingToken')
+
   readonly data: Uint8Array
   /** The entry's node: the same for every client that takes this entry, until a `retry` or a queue with `attemptsMax` renames it. */
   readonly path: string
@@ -188,6 +190,7 @@ export class TakenEntry implements AsyncDisposable {
     this.#queue = queue
     this.#node = claim
     this.#takenMs = zk.runtime.clock.monotonicMs()
+    TakenEntry.#addFields(this)
   }
 
   get #claim(): NodeLease {
