@@ -573,22 +573,101 @@ test.each(['a client', 'the servers'].flatMap((deleter) => ['job-', 'queue-'].ma
   },
 )
 
-test.each(['job-', 'queue-'])(
-  'a deleted directory of %s returns beside equal jobs, which only --include deletes',
-  async (prefix) => {
+/** The three pieces of advice in a refusal, as arguments. */
+function choicesIn(error: string): string[][] {
+  return [...error.matchAll(/ (--(?:include|except) .*)$/gm)].map(([, options]) => wordsOf(options))
+}
+
+const MOVED_DIRECTORIES = [
+  ...PREFIXES.map((prefix) => ['', prefix]),
+  ['/deep/er', 'job-'],
+  // kazoo's `LockingQueue`, whose jobs have no id either.
+  ['/entries', 'entry-100-'],
+]
+
+test.each(MOVED_DIRECTORIES)(
+  'a revert refuses to double the moved jobs "%s/%s", and each advice works',
+  async (below, prefix) => {
     await using stage = await start()
     const { zk } = stage
-    const put = producer(zk, prefix)
-    for (const job of 'ab') await put(job)
-    const to = await stage.mistake()
-    expect((await stage.run(['shell', 'mv', '/app/jobs', '/app/moved'])).code).toBe(0)
-    const state = () => Promise.all(['/app/jobs', '/app/moved'].map((path) => valuesBelow(zk, path)))
-    expect((await stage.run(stage.argsOf('/app', to))).out).toContain('add --include /app/moved\n')
-    expect((await state()).map((jobs) => jobs.join(''))).toEqual(['ab', 'ab'])
-    await stage.run(stage.argsOf('/app', to, '--include', '/app/moved'))
-    expect(await state()).toEqual([['a', 'b'], []])
+    for (const [choice, expected] of [
+      ['ab', ''],
+      ['', 'ab'],
+      ['ab', 'ab'],
+    ].entries()) {
+      const top = `/app/${choice}`
+      for (const job of 'ab') await producer(zk, prefix)(job, `${top}/jobs${below}`)
+      const to = await stage.mistake()
+      expect((await stage.run(['shell', 'mv', `${top}/jobs`, `${top}/moved`])).code).toBe(0)
+      const jobsIn = async (name: string): Promise<string> => (await valuesBelow(zk, `${top}/${name}`)).join('')
+      const { code, error } = await stage.run(stage.argsOf(top, to))
+      expect([code, error]).toEqual([1, expect.stringMatching(/Nothing was changed: .* in both places/)])
+      expect([await jobsIn('jobs'), await jobsIn('moved')]).toEqual(['', 'ab'])
+      const choices = choicesIn(error)
+      expect(choices[0]).toEqual(['--include', `${top}/moved`])
+      expect((await stage.run(stage.argsOf(top, to, ...(choices[choice] ?? [])))).code).toBe(0)
+      expect([await jobsIn('jobs'), await jobsIn('moved')]).toEqual(expected)
+    }
   },
 )
+
+test.each(
+  [
+    ['a worker writes to the copy', ['mv /app/jobs /app/moved', 'set /app/moved/NAME started'], []],
+    ['the move replaces another directory', ['deleteall /app/other', 'mv /app/jobs /app/other'], []],
+    ['the old directory is created again', ['mv /app/jobs /app/moved', 'create /app/jobs'], []],
+    ['the directory is moved twice', ['mv /app/jobs /app/between', 'mv /app/between /app/moved'], []],
+    ['only the source is included', ['mv /app/jobs /app/moved'], ['--include', '/app/jobs']],
+  ].flatMap((row) => ['job-', 'queue-'].map((prefix) => [...row, prefix] as [string, string[], string[], string])),
+)('a revert doubles no moved job if %s (%#)', async (_, lines, options, prefix) => {
+  await using stage = await start()
+  const put = producer(stage.zk, prefix)
+  await put('a')
+  await put('other', '/app/other')
+  const to = await stage.mistake()
+  for (const line of lines)
+    expect((await stage.run(['shell', ...line.replace('NAME', `${prefix}0000000000`).split(' ')])).code).toBe(0)
+  const { code, error } = await stage.run(stage.argsOf('/app', to, ...options))
+  expect([code, error]).toEqual([1, expect.stringContaining('in both places')])
+  expect((await stage.zk.get('/app/config')).text()).toBe('bad')
+})
+
+test.each(['job-', 'queue-'])('a revert refuses to lose a single moved %s, and each advice works', async (prefix) => {
+  await using stage = await start()
+  const { zk } = stage
+  for (const [choice, expected] of [
+    ['ab', ''],
+    ['a', 'b'],
+    ['a', ''],
+  ].entries()) {
+    const top = `/app/${choice}`
+    for (const job of 'ab') await producer(zk, prefix)(job, `${top}/jobs`)
+    await zk.create(`${top}/urgent`)
+    const to = await stage.mistake()
+    const name = `${prefix}0000000001`
+    // Without a raised counter, as after a program's own move, the copy looks like an ordinary new node.
+    const move = ['shell', 'mv', '-counters', 'none', `${top}/jobs/${name}`, `${top}/urgent/${name}`]
+    expect((await stage.run(move)).code).toBe(0)
+    // The advice is relative to the chroot.
+    const { code, error } = await stage.run(stage.argsOf('/', to), top)
+    expect([code, error]).toEqual([1, expect.stringContaining('in neither place')])
+    expect((await stage.run(stage.argsOf('/', to, ...(choicesIn(error)[choice] ?? [])), top)).code).toBe(0)
+    const jobsIn = async (directory: string): Promise<string> => (await valuesBelow(zk, `${top}/${directory}`)).join('')
+    expect([await jobsIn('jobs'), await jobsIn('urgent')]).toEqual(expected)
+  }
+})
+
+test.each(PREFIXES)('a deleted directory of %s returns beside new jobs that have only the same names', async (prefix) => {
+  await using stage = await start()
+  const { zk } = stage
+  const put = producer(zk, prefix)
+  await put('old')
+  const to = await stage.mistake()
+  await zk.delete('/app/jobs', { recursive: true })
+  await zk.create(`${await put('new', '/app/other')}/part`, 'part')
+  expect((await stage.run(stage.argsOf('/app', to))).code).toBe(0)
+  expect([await valuesBelow(zk, '/app/jobs'), await valuesBelow(zk, '/app/other')]).toEqual([['old'], ['new', 'part']])
+})
 
 test("a new job with an old one's name and data keeps its ACL", async () => {
   await using stage = await start()

@@ -36,6 +36,7 @@ import { forEachConcurrently, ignoreErrorCodes } from '../subtree/tree-walk.ts'
 import { toShellError } from '../text/error-text.ts'
 import { CLOCK_SKEW_TOLERANCE_MS, POINT_IN_TIME_HELP, parsePointInTime, timeText } from '../text/time-arguments.ts'
 import { applyRevert, checkRevertSteps } from './apply-revert.ts'
+import { movedJobRefusal } from './moved-jobs.ts'
 import type { Recipe } from './recipe-nodes.ts'
 import { requiredSequenceCounters, sequenceCountersAfterRevert } from './revert-counters.ts'
 import { adviceText, effectsText } from './revert-effects.ts'
@@ -168,6 +169,8 @@ async function revert(request: RevertRequest, source: RevertSource, options: Rev
   await refuseUnknownPaths(request, source, now)
   warnOfFastClock(request, now)
   const found = await spareRecipes(trees, source, request)
+  const refusal = movedJobRefusal(found, scope, options.chroot)
+  if (refusal !== null) throw new CommandError(refusal)
   const { target, spared, staying } = found
   const leftOut = [...found.leftOut, ...found.sequential]
   const plan = planRevert(target, now, (each) => scope.isAboveException(each) || staying.has(each))

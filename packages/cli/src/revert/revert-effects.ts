@@ -55,7 +55,7 @@ export function adviceText(
   { leftOut, sequential, displaced, replaced, uncertain, laterLosses, recipes }: SparedRecipes,
   chroot: string,
 ): string {
-  const argument = (path: string): string => shellQuote(chroot === '/' ? path : path.slice(chroot.length) || '/')
+  const argument = (path: string): string => optionArgument(path, chroot)
   const lines: string[] = []
   const list = (title: string, items: readonly { readonly path: string }[]): void => {
     if (items.length > 0) lines.push(`${title}: ${truncatedPathList([...new Set(items.map(({ path }) => path))])}`)
@@ -93,6 +93,11 @@ export function adviceText(
   if (sequential[0] !== undefined)
     lines.push(`To delete the new ones and bring back the others, add --include ${argument(sequential[0].path)}`)
   return lines.map((line) => `${line}\n`).join('')
+}
+
+/** A path on the servers, as the user must type it after an option. */
+export function optionArgument(path: string, chroot: string): string {
+  return shellQuote(chroot === '/' ? path : path.slice(chroot.length) || '/')
 }
 
 function compareText(left: string, right: string): number {

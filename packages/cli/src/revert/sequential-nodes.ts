@@ -1,6 +1,7 @@
 // Finds the sequential nodes outside our queues that a revert spares. They may be jobs, as from `create -s`, kazoo's `Queue` or Curator's
 // queues: a new one has been accepted, and one that is gone may have run. So a revert deletes none, and brings back only those whose
 // directory was deleted. Such a node has no id, and its name repeats in every directory, so a moved one cannot be told from a new one.
+// `moved-jobs.ts` stops a revert that may be wrong for that reason.
 
 import { isSameNodeData } from '@tskeeper/history/tree-difference'
 import { baseName, parentPath } from '@tskeeper/protocol'

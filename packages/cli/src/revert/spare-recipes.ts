@@ -11,6 +11,7 @@ import type { PastNode } from '@tskeeper/history/past-tree'
 import { isSameNodeData } from '@tskeeper/history/tree-difference'
 import { baseName, parentPath } from '@tskeeper/protocol'
 import { LIMITS_NODE, PAUSE_NODE, TIMED_PAUSE_NODE } from '@tskeeper/protocol/layouts'
+import { findNamesakes } from './moved-jobs.ts'
 import { RecipeHistory } from './recipe-history.ts'
 import {
   aliasesOf,
@@ -56,7 +57,7 @@ export interface SparedRecipes {
   readonly history: RecipeHistory
 }
 
-/** Also reads the jobs of `trees` that the revert may change. */
+/** Also reads the jobs of `trees` that the revert may change, and those that may have been moved. */
 export async function spareRecipes(trees: RevertedSubtree, source: RevertSource, request: RevertRequest): Promise<SparedRecipes> {
   let history = new RecipeHistory(trees)
   await history.read(source, request, false)
@@ -67,7 +68,8 @@ export async function spareRecipes(trees: RevertedSubtree, source: RevertSource,
   }
   for (;;) {
     const found = findSpared(trees, history, source, request.scope)
-    const needed = trees.unreadJobs.filter((path) => !found.spared.has(path))
+    const compared = new Set(findNamesakes(found, request.scope).flatMap(({ sources, copies }) => [...sources, ...copies]))
+    const needed = trees.unreadJobs.filter((path) => !found.spared.has(path) || compared.has(path))
     if (needed.length === 0) return found
     await trees.readJobs(needed)
   }
