@@ -225,6 +225,36 @@ test('mv changes nothing if a quota cannot move', async () => {
   expect([await stage.client.children('/b'), await stage.shell.ask('ls /a')]).toEqual([[], '[]\n'])
 })
 
+test.each([
+  ['/a', '/b'],
+  ['/a', 'zk://HERE/tenant/b'],
+  ['zk://HERE/tenant/a', '/b'],
+])('through a chroot, mv %s %s keeps the quota', async (source, target) => {
+  await using stage = await start(['create -p /tenant/a/box', 'setquota -N 2 /tenant/a/box'], { enforceQuota: true })
+  await using inside = await ShellStage.connect(`${stage.address}/tenant`, {})
+  expect(await inside.ask(`mv ${source} ${target}`.replace('HERE', stage.address))).toBe('Moved 2 nodes\n')
+  expect(await stage.client.children('/zookeeper/quota/tenant')).toEqual(['b'])
+  await stage.client.create('/tenant/b/box/first')
+  await expect(stage.client.create('/tenant/b/box/second')).rejects.toMatchObject({ code: 'QUOTA_EXCEEDED' })
+})
+
+test.each([
+  ['setquota -n 9 /tenant/b', /quotas cannot be nested\n.*delquota, in a shell without the chroot \/tenant\n/],
+  ['setAcl /zookeeper/quota world:anyone:r', /refuse a node in \/zookeeper\/quota/],
+  ['setAcl /zookeeper/quota/tenant/a ip:192.0.2.1:r', /\/zookeeper\/quota\/tenant\/a/],
+])('through a chroot, mv changes nothing after %s', async (line, message) => {
+  await using stage = await start(['create -p /tenant/a', 'create /tenant/b', 'setquota -N 5 /tenant/a', line])
+  await using inside = await ShellStage.connect(`${stage.address}/tenant`, {})
+  expect(await inside.enter('mv /a /b/a')).toMatchObject({ exitCode: 1, err: expect.stringMatching(message) })
+  expect([await stage.client.children('/tenant/b'), await inside.ask('ls /a')]).toEqual([[], '[]\n'])
+})
+
+test('through a chroot, a subtree without a quota needs no permission on the quotas', async () => {
+  await using stage = await start(['create -p /tenant/a', 'setAcl /zookeeper/quota ip:192.0.2.1:r'])
+  await using inside = await ShellStage.connect(`${stage.address}/tenant`, {})
+  expect(await inside.ask('mv /a /b')).toBe('Moved 1 nodes\n')
+})
+
 test('cp -f raises the counter of a node that never had a child', async () => {
   await using stage = await start(['create /a', 'create /a/gone', 'delete /a/gone', 'create /b', 'cp -f /a /b'])
   expect(await stage.client.create('/b/n-', '', { mode: 'persistent-sequential' })).toBe('/b/n-0000000001')

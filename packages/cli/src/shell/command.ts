@@ -51,6 +51,8 @@ export interface SessionCommandContext extends ReadCommandContext {
 
 /** The context of any command. */
 export interface CommandContext extends SessionCommandContext {
+  /** The session's connect string. */
+  readonly servers: string
   /** Adds an identity to the session. */
   addAuth(credentials: AuthCredentials): Promise<void>
   /** Connects to another ensemble with the same identities. The client is closed when the command ends. */

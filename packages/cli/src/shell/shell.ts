@@ -246,6 +246,7 @@ export class Shell implements ShellControl {
       environment,
       print: (line, paint) => output.out(`${line}\n`, paint),
       warn: (line) => output.error(`${line}\n`),
+      servers: session.servers,
       addAuth: (credentials) => session.addAuth(credentials),
       connectTo: async (servers) => {
         const client = await session.connectTo(servers, signal)

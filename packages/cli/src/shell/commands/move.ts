@@ -11,7 +11,7 @@ import type { CommandContext, CommandInvocation, CommandResult, ShellCommand } f
 import { withPartialChangeReport } from '../partial-change-report.ts'
 import { connectToNodeRef, refuseTargetInSource } from '../subtree/node-ref.ts'
 import { ACL_OPTIONS, copyTargetOf, TTL_OPTION, verifyCopy, writeCopy } from '../subtree/write-copy.ts'
-import { planQuotaMove } from './quota.ts'
+import { deleteQuotaAdvice, planQuotaMove } from './quota.ts'
 
 /** Printed after a failed move. Completing it with `cp -f` leaves stale nodes in the target, such as already consumed queue jobs. */
 const STALE_NODES = 'Nodes that a client has deleted from the source meanwhile stay in the copy: delete them there, too'
@@ -84,7 +84,7 @@ async function move(call: CommandInvocation, outer: CommandContext): Promise<Com
     }
     await applyPlan(source.client, { steps, mayOpenParents: true, report }, context)
     await withPartialChangeReport(source.path, (recordChanges) => {
-      recordChanges(`moved ${copied.size} nodes\nTo finish, remove the source's quotas with delquota`)
+      recordChanges(`moved ${copied.size} nodes\nTo finish, remove the source's quotas with ${deleteQuotaAdvice(source)}`)
       return quotas.deleteFromSource()
     })
     return { out: [`Moved ${copied.size} nodes`], json: { source: from, target: to, moved: copied.size } }

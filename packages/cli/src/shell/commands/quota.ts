@@ -5,6 +5,7 @@ import { type Acl, childPath, hasMaskedPasswordHash, OPEN_ACL, parentPath } from
 import { parseJavaInteger } from '@tskeeper/protocol/basics'
 import { type OptionSpec, parserError } from '../../command/option-parser.ts'
 import { ShellError } from '../../command/shell-error.ts'
+import { withoutChroot } from '../../connect/options.ts'
 import type { NodeRef } from '../../subtree/copy-plan.ts'
 import { dryRun } from '../../subtree/dry-run.ts'
 import { absolutePathUnder } from '../../subtree/node-record.ts'
@@ -228,12 +229,14 @@ export interface QuotaMove {
 
 /** Reads the quotas at and below the source, without changing anything. Throws if the target cannot have them. */
 export async function planQuotaMove(source: NodeRef, target: NodeRef, context: CommandContext): Promise<QuotaMove> {
-  const [origin, destination] = [source.client, target.client]
+  const origin = await outsideChroot(source, context)
+  const destination = target.client === source.client ? origin : await outsideChroot(target, context)
+  const sourceTop = absolutePathUnder(source.client.chroot || '/', source.path)
+  const targetTop = absolutePathUnder(target.client.chroot || '/', target.path)
   const moves: { readonly path: string; readonly newPath: string; readonly limits: QuotaLimits }[] = []
-  // Below a chroot, the quota nodes are out of reach.
-  for (const path of origin.chroot === '' ? await quotaPathsIn(origin, source.path, context) : []) {
+  for (const path of await quotaPathsIn(origin, sourceTop, context)) {
     const quota = await readQuota(origin, path, context)
-    const newPath = absolutePathUnder(target.path, path.slice(source.path.length) || '/')
+    const newPath = absolutePathUnder(targetTop, path.slice(sourceTop.length) || '/')
     if (quota !== null) moves.push({ path, newPath, limits: quota.limits })
   }
   for (const { path, newPath } of moves) {
@@ -243,7 +246,7 @@ export async function planQuotaMove(source: NodeRef, target: NodeRef, context: C
     throw new ShellError(message, {
       code: 'BAD_ARGUMENTS',
       path,
-      remedy: `To move it without its quota, first remove that with delquota${source.isHere ? '' : " on the source's servers"}`,
+      remedy: `To move it without its quota, first remove that with ${deleteQuotaAdvice(source)}`,
     })
   }
   const unreported = (): void => undefined
@@ -257,9 +260,23 @@ export async function planQuotaMove(source: NodeRef, target: NodeRef, context: C
   }
 }
 
+/** Says how to remove the quotas of `source`. */
+export function deleteQuotaAdvice({ client, isHere }: NodeRef): string {
+  if (!isHere) return "delquota on the source's servers"
+  return client.chroot === '' ? 'delquota' : `delquota, in a shell without the chroot ${client.chroot}`
+}
+
+/** A client that can reach the quota nodes, which a chroot hides. Only the shell's own session can have a chroot. */
+async function outsideChroot({ client }: NodeRef, context: CommandContext): Promise<ZooKeeper> {
+  if (client.chroot === '') return client
+  const outside = await context.connectTo(withoutChroot(context.servers))
+  // The new session may be on a member that lags.
+  await outside.sync('/', context.operation)
+  return outside
+}
+
 /** The reason why a new node at `path` cannot get a quota, or null. */
 async function quotaObstacle(client: ZooKeeper, path: string, context: CommandContext): Promise<string | null> {
-  if (client.chroot !== '') return 'the target is below a chroot'
   if (path === '/') return '/ cannot have a quota'
   const other = (await quotaAbove(client, path, context)) ?? (await quotaPathsIn(client, path, context))[0]
   if (other !== undefined) return `${other} has a quota, and quotas cannot be nested`
