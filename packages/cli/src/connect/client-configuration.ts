@@ -5,7 +5,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { type ClientOptions, digestMd5, type SaslMechanism, type TlsOptions } from '@tskeeper/client'
-import { JAVA_INTEGER_MAX, messageOf, nearestName } from '@tskeeper/protocol/basics'
+import { JAVA_INTEGER_MAX, messageOf, nearestName, parseJavaInteger } from '@tskeeper/protocol/basics'
 import {
   decodeJavaInteger,
   decodeProperties,
@@ -26,6 +26,7 @@ const KAFKA_ALGORITHM = `${SSL}endpoint.identification.algorithm`
 const LOGIN_FILE = 'java.security.auth.login.config'
 const JAVA_TRUST = 'javax.net.ssl.trustStore'
 const USUAL_SECTION = 'Client'
+const JAVA_LONG_LIMIT = 2 ** 63
 const CERTIFICATE = '-----BEGIN CERTIFICATE-----'
 const PRIVATE_KEY = 'PRIVATE KEY-----'
 
@@ -91,10 +92,10 @@ export class ClientConfiguration {
 
   /** Reads the packet size limit and the request timeout. A `jute.maxbuffer` below `packetBytesMin` is ignored. */
   limits(packetBytesMin: number): ClientOptions {
-    const maxPacketBytes = this.integer('jute.maxbuffer')
+    const maxPacketBytes = this.decodedInteger('jute.maxbuffer')
     if (maxPacketBytes !== null && (maxPacketBytes < 1 || maxPacketBytes > JAVA_INTEGER_MAX))
       throw configurationError(`jute.maxbuffer must be from 1 to ${JAVA_INTEGER_MAX} bytes, not ${this.text('jute.maxbuffer')}`)
-    const requestTimeoutMs = this.integer('zookeeper.request.timeout') ?? 0
+    const requestTimeoutMs = this.decimalInteger('zookeeper.request.timeout') ?? 0
     return {
       ...(maxPacketBytes !== null && maxPacketBytes >= packetBytesMin && { maxPacketBytes }),
       // In the Java client, 0 or less means no timeout. A value too long for a timer, such as Java's largest, is meant that way too.
@@ -170,7 +171,7 @@ export class ClientConfiguration {
   async sasl(): Promise<SaslMechanism | null> {
     const { properties, environment } = this
     const path = this.text(LOGIN_FILE)
-    if (path === '' || this.text('zookeeper.sasl.client') === 'false') return null
+    if (path === '' || !this.isOn('zookeeper.sasl.client')) return null
     const logins = await import('@tskeeper/server/internal/security/sasl/logins')
     const text = this.readFile(path, LOGIN_FILE, logins.readLoginText)
     const section = properties.get('zookeeper.sasl.clientconfig')
@@ -182,8 +183,11 @@ export class ClientConfiguration {
       }
       for (const warning of file.warnings ?? []) environment.error(`${warning}\n`)
       const kerberos = logins.kerberosLoginOf(file, section ?? USUAL_SECTION)
-      if (kerberos !== null)
-        return await (await import('./kerberos-login.ts')).kerberosMechanism(kerberos, properties, environment.workingDirectory)
+      if (kerberos !== null) {
+        const { kerberosMechanism } = await import('./kerberos-login.ts')
+        const canonicalizeHostName = this.isOn('zookeeper.sasl.client.canonicalize.hostname')
+        return await kerberosMechanism(kerberos, { properties, canonicalizeHostName }, environment.workingDirectory)
+      }
       const { username, password } = logins.loginOf(file, section ?? USUAL_SECTION)
       return digestMd5(username, password)
     } catch (error) {
@@ -204,14 +208,21 @@ export class ClientConfiguration {
   }
 
   /**
-   * The first of the file, the client's flags and shared flags that has one of the two keys decides, and there our key wins. Kafka skips
-   * the check for every value but HTTPS. Here only its documented empty value does, so that a typo cannot admit another server.
+   * The first of the file, the client's flags and shared flags that has one of the two keys decides, and there our key wins. Apache's client
+   * skips the check for every value but true, and Kafka for every value but HTTPS. Here only false and Kafka's documented empty value do,
+   * so that a typo cannot admit another server.
    */
   private verifiesHostName(): boolean {
     const source = [this.fileKeys, this.ownKeys, [...this.properties.keys()]].find(
       (each) => each.includes(VERIFY_HOST) || each.includes(KAFKA_ALGORITHM),
     )
-    if (source?.includes(VERIFY_HOST) ?? true) return this.text(VERIFY_HOST).toLowerCase() !== 'false'
+    if (source === undefined) return true
+    if (source.includes(VERIFY_HOST)) {
+      const text = this.text(VERIFY_HOST).trim()
+      if (!/^(true|false)$/i.test(text))
+        this.warn(`${VERIFY_HOST}=${text} counts as true, unlike in Java. To skip the check of host names, write false`)
+      return text.toLowerCase() !== 'false'
+    }
     const algorithm = this.text(KAFKA_ALGORITHM)
     if (!/^(https)?$/i.test(algorithm))
       this.warn(`${KAFKA_ALGORITHM}=${algorithm} counts as HTTPS. To skip the check of host names, write nothing after =`)
@@ -277,10 +288,10 @@ export class ClientConfiguration {
     return { ...(isOnly13 ? { versionMin: 'TLSv1.3' } : {}), ...(ciphers.length === 0 ? {} : { ciphers: ciphers.join(':') }) }
   }
 
-  /** The password itself, or the content of the file that `<key>Path` names. */
+  /** The password itself, or the content of the file that `<key>Path` names. Blanks at its end belong to it, but no newline. */
   private password(key: string): string {
     const file = this.text(`${key}Path`)
-    return file === '' ? this.text(key) : this.readFile(file, `${key}Path`, readText).trimEnd()
+    return file === '' ? this.text(key) : this.readFile(file, `${key}Path`, readText).replace(/[\r\n]+$/, '')
   }
 
   /** Returns the store in PEM, or null if none is configured. The format is detected from the contents. */
@@ -345,9 +356,25 @@ export class ClientConfiguration {
     return `\n${name} sets -D${key}. ${remedy}, or remove that flag${move}`
   }
 
-  /** Null if the key is not set. */
-  private integer(key: string): number | null {
-    const text = this.text(key)
+  /** Reads a switch like Java's `Boolean.parseBoolean`, for which every value but `true` is false. The default is true. */
+  private isOn(key: string): boolean {
+    const text = this.properties.get(key) ?? 'true'
+    if (!/^(true|false)$/i.test(text)) this.warn(`${key}=${text} counts as false, as in Java. Write true or false`)
+    return text.toLowerCase() === 'true'
+  }
+
+  /** Reads a number like Java's `Long.parseLong`, which knows neither octal nor hexadecimal. Null if the key is not set. */
+  private decimalInteger(key: string): number | null {
+    const text = this.text(key).trim()
+    const value = parseJavaInteger(text, -JAVA_LONG_LIMIT, JAVA_LONG_LIMIT)
+    if (value === null && text !== '')
+      throw configurationError(`${key} must be a whole decimal number of up to 64 bits, such as 30000, not ${text}`)
+    return value
+  }
+
+  /** Reads a number like Java's `Integer.decode`, in which 0x means hexadecimal and 0 octal. Null if the key is not set. */
+  private decodedInteger(key: string): number | null {
+    const text = this.text(key).trim()
     const value = decodeJavaInteger(text)
     if (value === null && /^[+-]?0\d+$/.test(text))
       throw configurationError(`${key}=${text} has a leading 0, which means octal in Java. Remove the 0`)

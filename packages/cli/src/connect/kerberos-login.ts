@@ -8,10 +8,15 @@ import { type KerberosLogin, LoginFileError } from '@tskeeper/server/internal/se
 import { KERBEROS_MISSING } from '@tskeeper/server/internal/tools'
 import { loadKerberos } from './kerberos-package.ts'
 
+interface KerberosSettings {
+  readonly properties: ReadonlyMap<string, string>
+  readonly canonicalizeHostName: boolean
+}
+
 /** Throws `LoginFileError` if the section is incomplete, or Kerberos is not installed. */
 export async function kerberosMechanism(
   login: KerberosLogin,
-  properties: ReadonlyMap<string, string>,
+  { properties, canonicalizeHostName }: KerberosSettings,
   workingDirectory: string,
 ): Promise<SaslMechanism> {
   const problem = (text: string): Error => new LoginFileError(login.path, login.line, `the section ${login.section} ${text}`)
@@ -50,7 +55,7 @@ export async function kerberosMechanism(
     serverPrincipal: property('zookeeper.server.principal'),
     serviceName: property('zookeeper.sasl.client.username'),
     serverRealm: property('zookeeper.server.realm'),
-    canonicalizeHostName: (property('zookeeper.sasl.client.canonicalize.hostname') ?? 'true').toLowerCase() === 'true',
+    canonicalizeHostName,
   })
 }
 

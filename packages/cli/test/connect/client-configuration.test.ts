@@ -249,6 +249,13 @@ test.each(['none', '""', 'HTTP', 'HTTPS # default', 'false'])(
   },
 )
 
+test.each(['no', '0', '', 'true # default'])('hostnameVerification=%s keeps the check, with a warning', async (value) => {
+  const environment = new FakeEnvironment({}, folder)
+  const options = await readClientConfiguration(write('zookeeper.client.secure=true', `${VERIFY}=${value}`), environment)
+  expect(options).toEqual({ tls: { verifyHostName: true } })
+  expect(environment.stderr).toContain(`${VERIFY}=${value} counts as true`)
+})
+
 test.each([
   [['clientPort=2182'], false, 'localhost:2182'],
   [['clientPort=2182', 'secureClientPort=2282'], false, 'localhost:2182'],
@@ -263,10 +270,10 @@ test.each([
   expect(await settings.servers().catch((error: Error) => error.message)).toEqual(expected)
 })
 
-test('a password can be read from a separate file', async () => {
-  writeFileSync(join(folder, 'password'), 'from a file\n')
+test.each(['from a file', ' with blanks\t '])('the password %j can be read from a separate file', async (passphrase) => {
+  writeFileSync(join(folder, 'password'), `${passphrase}\n`)
   const file = write('zookeeper.client.secure=true', 'zookeeper.ssl.keyStore.passwordPath=password')
-  expect(await read(file)).toEqual({ tls: { passphrase: 'from a file', verifyHostName: true } })
+  expect(await read(file)).toEqual({ tls: { passphrase, verifyHostName: true } })
 })
 
 test('ssl.client.keyStore replaces ssl.keyStore, with its own password', async () => {
@@ -304,9 +311,27 @@ test.each([
   expect(config?.juteMaxBuffer).toBe(value)
   for (const name of ['JVMFLAGS', 'CLIENT_JVMFLAGS', 'JAVA_TOOL_OPTIONS'])
     expect(await read(null, { [name]: flags })).toEqual({ maxPacketBytes: value })
-  const file = write(`jute.maxbuffer=${text} `, `zookeeper.request.timeout=${text}`)
-  expect(await read(file)).toEqual({ maxPacketBytes: value, requestTimeoutMs: value })
+  expect(await read(write(`jute.maxbuffer=${text} `))).toEqual({ maxPacketBytes: value })
 })
+
+test.each([
+  ['08000', 8000],
+  ['030000', 30_000],
+  ['+500', 500],
+  ['2147483647', 2 ** 31 - 1],
+])('zookeeper.request.timeout=%s is a decimal number, as in Java', async (text, requestTimeoutMs) => {
+  expect(await read(write(`zookeeper.request.timeout=${text} `))).toEqual({ requestTimeoutMs })
+  expect(await read(null, { CLIENT_JVMFLAGS: `-Dzookeeper.request.timeout=${text}` })).toEqual({ requestTimeoutMs })
+})
+
+test.each(['0x1000', '#1000', '1e3', '1.5', '30s', '99999999999999999999'])(
+  'zookeeper.request.timeout=%s is refused, as in Java',
+  async (text) => {
+    await expect(read(write(`zookeeper.request.timeout=${text}`))).rejects.toThrow(
+      `zookeeper.request.timeout must be a whole decimal number of up to 64 bits, such as 30000, not ${text}`,
+    )
+  },
+)
 
 test.each(['0', '-1', '2147483648'])('jute.maxbuffer=%s is refused with its range', async (text) => {
   await expect(read(write(`jute.maxbuffer=${text}`))).rejects.toThrow(`must be from 1 to 2147483647 bytes, not ${text}`)
@@ -340,6 +365,21 @@ test("the client's SASL login is read from a JAAS file", async () => {
   })
   writeFileSync(join(folder, 'jaas.conf'), 'Server {};')
   expect(await userOf()).toBeNull()
+})
+
+test.each([
+  ['true', true, false],
+  ['TRUE', true, false],
+  ['False', false, false],
+  ['no', false, true],
+  ['yes', false, true],
+  ['', false, true],
+])('zookeeper.sasl.client=%s logs in: %s, as in Java', async (text, hasLogin, isWarned) => {
+  writeFileSync(join(folder, 'bob.conf'), `Client { ${MODULE} username="bob" password="secret"; };`)
+  const environment = new FakeEnvironment({ CLIENT_JVMFLAGS: '-Djava.security.auth.login.config=bob.conf' }, folder)
+  const { sasl } = await readClientConfiguration(write(`zookeeper.sasl.client=${text}`), environment)
+  expect(sasl !== undefined).toBe(hasLogin)
+  expect(environment.stderr.includes(`zookeeper.sasl.client=${text} counts as false`)).toBe(isWarned)
 })
 
 test("a properties file in Java's ISO-8859-1 is decoded correctly", async () => {
