@@ -323,7 +323,7 @@ function tlsTwin(prefix: 'ssl.' | 'ssl.quorum.', who: string): ConfigEntry[] {
     setting(
       `${prefix}ciphersuites`,
       'text',
-      "Comma-separated list of the accepted cipher suites, by Java's or OpenSSL's names. A list without a suite of TLS 1.3 turns that version off, unless nobody could connect then.",
+      "Comma-separated list of the accepted cipher suites, by Java's or OpenSSL's names. A list without a suite of TLS 1.3 turns that version off, unless it is the only one. If no suite then fits the key, the server does not start.",
       { ...common, defaultNote: "the runtime's own list", protects: 'selection' },
     ),
     setting(

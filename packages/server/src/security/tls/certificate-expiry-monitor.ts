@@ -53,7 +53,7 @@ export class CertificateExpiryMonitor {
     this.trusted = authorities?.map(read) ?? []
     const { use, metrics, logger } = this.deps
     if (versionMax === 'TLSv1.3' && excludesTls13(ciphers)) {
-      const problem = `No suite in ${settingPrefix}ciphersuites fits both the certificate for ${AUDIENCES[use]} and the enabled versions`
+      const problem = `No suite in ${settingPrefix}ciphersuites fits TLS 1.3, the only version for ${AUDIENCES[use]}`
       logger.warn(`${problem}, so all suites of TLS 1.3 are accepted: add one, such as TLS_AES_256_GCM_SHA384`)
     } else if (excludesTls13(ciphers)) {
       const advice = 'Clients that offer only that version, as recent Java clients do by default, cannot connect'

@@ -32,12 +32,14 @@ export function loadTlsOptions(settings: TlsSettings, disk: Disk): TlsOptions {
       ? null
       : identityIn(readStore(keyStore, keyStore.path, disk), (reason, remedy) => refusal(keyStore, reason, remedy))
   const ciphers = opensslCiphers(settings.cipherSuites)
+  const versionMax = newestVersion(settings, ciphers)
+  if (versionMax !== settings.versionMax && identity !== null) checkSuitesFitKey(settings, identity)
   return {
     identity,
     authorities: trust?.trusted.map((certificate) => pem('CERTIFICATE', certificate)) ?? null,
     revocationLists,
     versionMin: settings.versionMin,
-    versionMax: newestVersion(settings, ciphers, identity),
+    versionMax,
     ciphers,
     clientCertificate: settings.clientCertificate,
     isServerNameChecked: settings.isServerNameChecked,
@@ -50,18 +52,23 @@ export function loadTlsOptions(settings: TlsSettings, disk: Disk): TlsOptions {
 }
 
 /**
- * Returns the highest TLS version to offer. A cipher list without a TLS 1.3 suite disables TLS 1.3. If TLS 1.2 cannot work either, Java
- * would refuse every client. Such configurations have always worked here, so TLS 1.3 stays on, and `CertificateExpiryMonitor` warns.
+ * Returns the highest TLS version to offer. A cipher list without a TLS 1.3 suite disables TLS 1.3, unless that is the only version.
+ * Apache's 3.9 serves such a list with `ssl.protocol=TLSv1.3`, so it must work here too. `CertificateExpiryMonitor` then warns.
  */
-function newestVersion(
-  { versionMin, versionMax }: TlsSettings,
-  ciphers: readonly string[],
-  identity: TlsIdentity | null,
-): TlsVersion {
-  if (versionMax !== 'TLSv1.3' || versionMin === 'TLSv1.3' || !excludesTls13(ciphers)) return versionMax
-  if (identity === null) return 'TLSv1.2'
-  const isRsa = process.getBuiltinModule('node:crypto').createPrivateKey(identity.privateKey).asymmetricKeyType?.startsWith('rsa')
-  return ciphers.some((cipher) => /ECDSA/i.test(cipher) !== isRsa) ? 'TLSv1.2' : versionMax
+function newestVersion({ versionMin, versionMax }: TlsSettings, ciphers: readonly string[]): TlsVersion {
+  return versionMax === 'TLSv1.3' && versionMin !== 'TLSv1.3' && excludesTls13(ciphers) ? 'TLSv1.2' : versionMax
+}
+
+/** Throws unless a suite of TLS 1.2 fits the key, because every handshake would fail. */
+function checkSuitesFitKey({ keyStore, cipherSuites }: TlsSettings, { privateKey }: TlsIdentity): void {
+  // A suite restricts only the key of the side that accepts the connection.
+  if (keyStore.key.endsWith('client.keyStore')) return
+  const keyType = process.getBuiltinModule('node:crypto').createPrivateKey(privateKey).asymmetricKeyType ?? ''
+  const needsEcdsa = !keyType.startsWith('rsa')
+  if (opensslCiphers(cipherSuites).some((cipher) => /ECDSA/i.test(cipher) === needsEcdsa)) return
+  const setting = `${keyStore.key.replace(/keyStore$/, 'ciphersuites')}=${cipherSuites.join()}`
+  const reason = `no suite in ${setting} fits its ${keyType.toUpperCase()} key, so nobody could connect`
+  throw refusal(keyStore, reason, 'add a suite of TLS 1.3, such as TLS_AES_256_GCM_SHA384')
 }
 
 /** Converts a JKS or PKCS #12 store to PEM: its key with the chain, or its trusted certificates. Throws an error with the reason. */

@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { expect, test } from 'vitest'
+import { outgoingTls } from '../../../src/config/tls-settings.ts'
 import type { TlsOptions } from '../../../src/runtime/tls.ts'
 import { loadTlsOptions } from '../../../src/security/tls/key-material.ts'
 import { configWith } from '../auth/settings.ts'
@@ -142,11 +143,24 @@ test.each([
   [{ ciphersuites: ECDSA_SUITE }, 'TLSv1.2'],
   [{ ciphersuites: `${ECDSA_SUITE},TLS_EMPTY_RENEGOTIATION_INFO_SCSV` }, 'TLSv1.2'],
   [{ ciphersuites: `${ECDSA_SUITE},TLS_AES_128_GCM_SHA256` }, 'TLSv1.3'],
-  // No client could connect with TLS 1.2.
+  // Apache's server accepts this, too.
   [{ ciphersuites: ECDSA_SUITE, protocol: 'TLSv1.3' }, 'TLSv1.3'],
-  [{ ciphersuites: 'TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256' }, 'TLSv1.3'],
 ])('with an EC key and %j, the newest version is %s', (settings, version) => {
   expect(load({ 'keyStore.location': golden('server.pem'), ...settings }).versionMax).toBe(version)
+})
+
+const RSA_SUITE = 'TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256'
+
+test('a list in which no suite fits the key is refused, because nobody could connect', () => {
+  expect(refusal({ 'keyStore.location': golden('server.pem'), ciphersuites: RSA_SUITE })).toContain(
+    `no suite in ssl.ciphersuites=${RSA_SUITE} fits its EC key, so nobody could connect; add a suite of TLS 1.3`,
+  )
+})
+
+test('the key for outgoing connections need not fit the suites', () => {
+  const { clientTls } = configWith({ 'ssl.client.keyStore.location': golden('server.pem'), 'ssl.ciphersuites': RSA_SUITE })
+  const { identity, versionMax } = loadTlsOptions(outgoingTls(clientTls), new NodeDisk())
+  expect([identity, versionMax]).toEqual([plain.identity, 'TLSv1.2'])
 })
 
 test('a detection timeout below 1 means the default, as in Java', () => {
