@@ -227,7 +227,7 @@ export class NeighbourGuard {
 
   /**
    * Why a learner must leave the leader that has sent this LEADERINFO, or null. `elected` is the outcome of its election, if any.
-   * Apache's leaders send no identity. Those of 0.6.0 to 0.8.0 send only a `historyId`: such a neighbour's data must not replace this server's.
+   * Apache's leaders send no identity. The first leader of a new ensemble has not stored its ID yet, so only its `historyId` has it.
    */
   whyLeaderRefused(
     leader: { readonly identity?: ClusterIdentity; readonly historyId?: number } | null,
@@ -237,22 +237,25 @@ export class NeighbourGuard {
     const { server } = this
     const relation = this.relationTo(leader?.identity)
     if (relation === 'same') return null
-    if (relation === 'foreign')
-      return `the leader belongs to another ensemble, with the cluster ID ${leader?.identity?.clusterId}`
-    if (!server.hasTransactions() || (server.clusterId() !== 0 && leader?.historyId === server.clusterId())) return null
+    if (relation === 'foreign') return foreignLeaderText(leader?.identity?.clusterId)
+    if (!server.hasTransactions()) return null
+    const announcedId = leader?.historyId ?? 0
+    if (announcedId !== 0 && server.clusterId() !== 0)
+      return announcedId === server.clusterId() ? null : foreignLeaderText(announcedId)
     // A stale name can lead elsewhere than the link that the winner has opened. An observer's master is another server anyway.
     if (server.election().electorate.role === 'participant' && this.identifiedIds.has(elected?.leader ?? -1))
       return `the quorum port of server ${elected?.leader} does not have the cluster ID of its votes, so it may belong to another ensemble`
-    // Rule `quorum-before-join`: a quorum of the other voters must confirm a leader with another `historyId`, and one that already serves
-    // with entirely other addresses. A missing ID alone is no such sign: during an upgrade or a migration, this server may have to
-    // complete the quorum.
-    const hasOtherId = server.clusterId() !== 0 && (leader?.historyId ?? 0) !== 0
-    if (elected === null) return hasOtherId ? 'the designated leader has another cluster ID' : null
-    if (!hasOtherId && (epoch > elected.peerEpoch || elected.leader === server.election().partner())) return null
-    if (!hasOtherId && this.reports.get(elected.leader)?.isListDisjoint === false) return null
+    // Rule `quorum-before-join`: a quorum of the other voters must confirm a leader that already serves with entirely other addresses.
+    // A missing ID alone is no sign of a neighbour: during a migration, this server may have to complete the quorum.
+    if (elected === null || epoch > elected.peerEpoch || elected.leader === server.election().partner()) return null
+    if (this.reports.get(elected.leader)?.isListDisjoint === false) return null
     if (this.isConfirmed(elected)) return null
     return `no quorum of the other voters serves under server ${elected.leader}, so it may belong to another ensemble`
   }
+}
+
+function foreignLeaderText(clusterId: number | undefined): string {
+  return `the leader belongs to another ensemble, with the cluster ID ${clusterId}`
 }
 
 /**

@@ -87,8 +87,8 @@ test.each([
 test('votes-prove-nothing: a voter that has only decided for a stranger confirms no leader', () => {
   const { guard, hear } = setUp()
   hear(2, { clusterId: 0, servingEpoch: 0 })
-  hear(3, null)
-  expect(guard.whyLeaderRefused({ historyId: THEIRS }, 5, ELECTED)).toContain('no quorum of the other voters')
+  hear(3, null, { config: OTHER_LIST })
+  expect(guard.whyLeaderRefused(null, 5, ELECTED)).toContain('no quorum of the other voters')
 })
 
 test.each([
@@ -135,16 +135,24 @@ test.each([false, true])(
   },
 )
 
-test('quorum-before-join: a leader without an identity needs a quorum of the others if it has another ID, or serves with other addresses', () => {
+test('quorum-before-join: a leader without an identity needs a quorum of the others if it serves with other addresses', () => {
   const { guard, hear } = setUp()
   hear(3, null, { config: OTHER_LIST })
   expect(guard.whyLeaderRefused(null, 5, ELECTED)).not.toBeNull()
-  expect(guard.whyLeaderRefused({ historyId: THEIRS }, 5, ELECTED)).not.toBeNull()
-  expect(guard.whyLeaderRefused({ historyId: THEIRS }, 6, ELECTED)).not.toBeNull()
-  expect(guard.whyLeaderRefused({ historyId: OURS }, 5, ELECTED)).toBeNull()
   expect(guard.whyLeaderRefused(null, 6, ELECTED)).toBeNull()
   hear(2, null)
   expect(guard.whyLeaderRefused(null, 5, ELECTED)).toBeNull()
+})
+
+test.each([ELECTED, null])('a member with transactions refuses the first leader of a new ensemble (%#)', (elected) => {
+  const { guard, hear } = setUp()
+  const identity = identityOf(3, { clusterId: 0, servingEpoch: 0, isEmpty: true })
+  hear(2, null)
+  hear(3, identity)
+  for (const epoch of [5, 6]) {
+    expect(guard.whyLeaderRefused({ historyId: THEIRS, identity }, epoch, elected)).toContain(`the cluster ID ${THEIRS}`)
+    expect(guard.whyLeaderRefused({ historyId: OURS, identity }, epoch, elected)).toBeNull()
+  }
 })
 
 test('an empty server takes the list of the cluster that most of its voters have', () => {
@@ -201,7 +209,7 @@ test('an old report does not confirm a later leader with the same id and epoch',
 test('a winner that has named our cluster in the election must name it on its quorum port', () => {
   const { guard, hear } = setUp()
   hear(3, { clusterId: OURS, servingEpoch: 0 })
-  expect(guard.whyLeaderRefused({ historyId: THEIRS }, 6, ELECTED)).toContain('cluster ID of its votes')
+  expect(guard.whyLeaderRefused(null, 6, ELECTED)).toContain('cluster ID of its votes')
   guard.roleEnded()
   expect(guard.whyLeaderRefused(null, 6, ELECTED)).toBeNull()
 })
@@ -249,7 +257,7 @@ test.each([
 /** What a leader sends in its votes and in LEADERINFO. */
 const LEADERS = {
   Apache: () => null,
-  '0.8.0': (historyId: number) => ({ historyId }),
+  founder: (historyId: number) => ({ historyId, identity: identityOf(3, { clusterId: 0 }) }),
   current: (clusterId: number) => ({ historyId: clusterId, identity: identityOf(3, { clusterId }) }),
 }
 
@@ -288,7 +296,7 @@ test.each([
   ['reaches only the leader', OUR_LIST, [3]],
   ['already lists two more voters', listOf('0.0.0.0', 'x2', 'x3', 'x4', 'x5'), [2, 3]],
 ])('a member that %s completes its quorum, unless an ID or the list shows a stranger', (_, ownList, heard) => {
-  for (const release of ['Apache', '0.8.0', 'current'] as const)
+  for (const release of ['Apache', 'founder', 'current'] as const)
     for (const ownId of [0, OURS])
       for (const leadersId of release === 'Apache' ? [0] : [OURS, THEIRS])
         for (const leadersList of [OUR_LIST, OTHER_LIST]) {
