@@ -208,9 +208,9 @@ export class ClientConfiguration {
   }
 
   /**
-   * The first of the file, the client's flags and shared flags that has one of the two keys decides, and there our key wins. Apache's client
-   * skips the check for every value but true, and Kafka for every value but HTTPS. Here only false and Kafka's documented empty value do,
-   * so that a typo cannot admit another server.
+   * The first of the file, the client's flags and shared flags that has one of the two keys decides, and there our key wins.
+   * Apache's client skips the check for every value but true, and Kafka for every value but HTTPS. Here only false and Kafka's
+   * documented empty value do, so that a typo cannot admit another server.
    */
   private verifiesHostName(): boolean {
     const source = [this.fileKeys, this.ownKeys, [...this.properties.keys()]].find(

@@ -7,19 +7,25 @@ import { baseName, parentPath } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
 import { sequenceCounterAfterChild, sequenceCounterOf } from '../subtree/sequence-counters.ts'
 import { jobNodeAt, type RevertedTrees } from './recipe-nodes.ts'
-import { optionArgument } from './revert-effects.ts'
-import type { RevertScope } from './revert-scope.ts'
-import type { SparedRecipes } from './spare-recipes.ts'
+import { optionArgument, type RevertScope } from './revert-scope.ts'
+
+/** What a revert has decided: see `SparedRecipes`. */
+interface Decisions {
+  readonly trees: RevertedTrees
+  readonly recipes: ReadonlyMap<string, unknown>
+  readonly target: ReadonlyMap<string, unknown>
+  readonly staying: ReadonlySet<string>
+}
 
 /** Nodes that have the same name. Their data has not been compared, because it may still be unread. */
-export interface Namesakes {
+interface Namesakes {
   /** What the revert would do to a job that was moved from one of the sources to one of the copies. */
   readonly outcome: 'doubled' | 'lost'
   readonly sources: string[]
   readonly copies: string[]
 }
 
-export function findNamesakes({ trees, recipes, target, staying }: SparedRecipes, scope: RevertScope): Namesakes[] {
+export function findNamesakes({ trees, recipes, target, staying }: Decisions, scope: RevertScope): Namesakes[] {
   const mayBeJob = (path: string): boolean => !recipes.has(path) || jobNodeAt(path, trees) !== null
   const doubled = new Map<string, Namesakes>()
   const lost = new Map<string, Namesakes>()
@@ -39,7 +45,7 @@ export function findNamesakes({ trees, recipes, target, staying }: SparedRecipes
 }
 
 /** Why the revert must not run, or null. The nodes must have been read. Options are relative to `chroot`, which is `/` if there is none. */
-export function movedJobRefusal(found: SparedRecipes, scope: RevertScope, chroot: string): string | null {
+export function movedJobRefusal(found: Decisions, scope: RevertScope, chroot: string): string | null {
   for (const { outcome, sources, copies } of findNamesakes(found, scope)) {
     for (const copy of copies) {
       const source = sources.find((each) => mayBeCopyOf(copy, each, found.trees))

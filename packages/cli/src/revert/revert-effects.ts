@@ -2,12 +2,13 @@
 
 import { decodeText } from '@tskeeper/client'
 import { baseName } from '@tskeeper/protocol'
-import { hexText, shellQuote, shownText } from '@tskeeper/protocol/basics'
+import { hexText, shownText } from '@tskeeper/protocol/basics'
 import { dueMs, LIMITS_NODE, PAUSE_NODE, parsePauseDuration, pauseRestMs, TIMED_PAUSE_NODE } from '@tskeeper/protocol/layouts'
 import { truncatedPathList } from '../subtree/subtree-diff.ts'
 import { timeText } from '../text/time-arguments.ts'
 import { claimOf, type JobNode, jobNodeAt, type Recipe, type RevertedTrees, stateNumberOf } from './recipe-nodes.ts'
 import type { RevertStep } from './revert-plan.ts'
+import { optionArgument } from './revert-scope.ts'
 import type { SparedRecipes } from './spare-recipes.ts'
 
 const STATES = ['waiting', 'waiting or running', 'delayed', 'running', 'failed'] as const
@@ -93,11 +94,6 @@ export function adviceText(
   if (sequential[0] !== undefined)
     lines.push(`To delete the new ones and bring back the others, add --include ${argument(sequential[0].path)}`)
   return lines.map((line) => `${line}\n`).join('')
-}
-
-/** A path on the servers, as the user must type it after an option. */
-export function optionArgument(path: string, chroot: string): string {
-  return shellQuote(chroot === '/' ? path : path.slice(chroot.length) || '/')
 }
 
 function compareText(left: string, right: string): number {

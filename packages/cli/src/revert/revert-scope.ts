@@ -1,7 +1,7 @@
 // The part of the tree that a revert covers: a subtree, without the paths of `--except`. `--include` adds the recipes and sequential nodes in it.
 
 import { parentPath, validatePath } from '@tskeeper/protocol'
-import { shownText } from '@tskeeper/protocol/basics'
+import { shellQuote, shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
 
 export class RevertScope {
@@ -48,4 +48,9 @@ export function checkScopePath(option: '--except' | '--include', path: string, r
   const fault = path === root ? 'would leave nothing to revert' : `is not below ${shownText(root)}`
   const example = shownText(`${root === '/' ? '' : root}/mails`)
   throw new CommandError(`${option} ${shownText(path)} ${fault}. Give the full path of a node in the subtree, such as ${example}`)
+}
+
+/** A path on the servers, as the user must type it after an option. `chroot` is `/` if there is none. */
+export function optionArgument(path: string, chroot: string): string {
+  return shellQuote(chroot === '/' ? path : path.slice(chroot.length) || '/')
 }
