@@ -22,6 +22,7 @@ import { parseEnv } from 'node:util'
 import type { ZooKeeper } from '@tskeeper/client'
 import { ConsoleVisitor } from '../tests/support/console-visitor.ts'
 import { ProcessEnsemble, SUPER_IDENTITY } from '../tests/support/process-ensemble.ts'
+import { withQueueFallback } from '../tests/support/queue-fallback.ts'
 import { RawClient, RawCreateMode } from '../tests/support/raw-client.ts'
 import { keeperOps, RawKeeper } from '../tests/support/raw-keeper.ts'
 import {
@@ -68,6 +69,7 @@ const config = {
 const MEMBERS = [{ target: 'ours' }, { target: 'ours' }, { target: 'ours' }] as const
 /** The longest that the protocol allows: 34 years. */
 const TTL_MS = 2 ** 40 - 1
+const HOUR_MS = 3_600_000
 /** Servers update `tskeeper.alive` once a second. */
 const HEARTBEATS_MS = 2500
 /** For sessions that must still be open while a test reads their nodes. */
@@ -147,10 +149,12 @@ async function useRecipes(zk: ZooKeeper): Promise<void> {
 
   // The admissions store the latest claim in another way than the earlier ones, so there are two.
   const hooks = new FifoQueue(zk, '/hooks')
-  await hooks.setLimits({ runningMax: 5, rate: { count: 3, windowMs: 3_600_000 } })
+  await hooks.setLimits({ runningMax: 5, rate: { count: 3, windowMs: HOUR_MS } })
   for (const text of ['first', 'second', 'third', 'fourth']) await hooks.put(text)
   for (let i = 0; i < 2; i++) await (await hooks.take()).acknowledge()
   await giveJobBack(zk)
+  await pauseForHour(zk)
+  await storeAgedJobs(zk)
 
   const shutdown = new AbortController()
   await new ScheduledJob(zk, '/reports', { schedule: 1000, missed: 'make-up' }).run(() => shutdown.abort(), {
@@ -169,6 +173,32 @@ async function giveJobBack(zk: ZooKeeper): Promise<void> {
   await until(async () => (await queue.jobCounts()).delayed === 1)
   shutdown.abort()
   await worker
+}
+
+async function pauseForHour(zk: ZooKeeper): Promise<void> {
+  const queue = new FifoQueue(zk, '/throttled')
+  await queue.put('held')
+  await queue.pause({ durationMs: HOUR_MS })
+}
+
+/** Jobs with keys, whose ids tell when they were first due. `/aged-times` has those times, as the release itself reported them. */
+async function storeAgedJobs(zk: ZooKeeper): Promise<void> {
+  const queue = new FifoQueue(zk, '/aged')
+  await queue.put('retried', { deduplicationKey: 'retried' })
+  const retried = await queue.take()
+  await retried.retry({ delayMs: HOUR_MS })
+  await queue.put('delayed', { deduplicationKey: 'delayed', delayMs: HOUR_MS })
+
+  const source = new FifoQueue(zk, '/first-stage')
+  await source.put('finished')
+  const stage = await source.take()
+  stage.attachPut(queue, 'attached', { deduplicationKey: 'attached' })
+  await stage.acknowledge()
+
+  const dueTimes: Record<string, number | undefined> = {}
+  for (const deduplicationKey of ['retried', 'delayed', 'attached'])
+    dueTimes[deduplicationKey] = (await queue.job({ deduplicationKey }))?.firstDueMs
+  await zk.create('/aged-times', JSON.stringify(dueTimes))
 }
 
 /** Writes that change nothing are logged as checks, alone and in a multi. */
@@ -233,7 +263,7 @@ async function claimAtQuota(port: number): Promise<ZooKeeper> {
   return zk
 }
 
-/** A producer loses the race for its key, and lines up. A proxy then stalls it, so its place stays. */
+/** In the fallback, a producer loses the race for its key, and lines up. A proxy then stalls it, so its place stays. */
 async function lineUpProducer(zk: ZooKeeper, port: number): Promise<void> {
   const put = (client: ZooKeeper, deduplicationKey: string) => new FifoQueue(client, '/keyed').put('job', { deduplicationKey })
   class OvertakingProxy extends TcpProxy {
@@ -248,7 +278,7 @@ async function lineUpProducer(zk: ZooKeeper, port: number): Promise<void> {
   await put(zk, 'first')
   const stopping = await new StoppingProxy(port, Buffer.from('-lock-')).listen()
   const { address } = await new OvertakingProxy(stopping.port).listen()
-  put(await connect(address, LASTING), 'stalled').catch(() => undefined)
+  put(withQueueFallback(await connect(address, LASTING)), 'stalled').catch(() => undefined)
   await until(async () => (await zk.children('/keyed/receipts')).some((name) => name.includes('-lock-')))
 }
 
@@ -268,11 +298,10 @@ async function stopAmidWork(): Promise<void> {
   await encodings.setLimits({ runningMax: 2 })
   for (const text of ['claimed', 'second', 'third']) await encodings.put(text)
   await encodings.take()
-  // A worker asks for several jobs at once only after it has run one.
-  const idle = new FifoQueue(zk, '/idle')
-  await idle.put('first')
+  // A worker waits in a node only in the fallback.
+  const idle = new FifoQueue(withQueueFallback(zk), '/idle')
   idle.process(() => undefined, { concurrency: 2 }).catch(() => undefined)
-  await until(async () => (await zk.children('/idle/waiting').catch(() => [])).join().includes('-wants-2-'))
+  await until(async () => (await zk.children('/idle/waiting').catch(() => [])).length === 1)
   await server.stop()
   keep(join(server.directory, 'data'), 'busy')
   removeServerDirectory(server.directory)

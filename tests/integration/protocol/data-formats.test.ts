@@ -7,7 +7,7 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync, w
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { connect, decodeText, READ_ACL, type ZooKeeper } from '@tskeeper/client'
+import { nodeRuntime as clientRuntime, connect, decodeText, READ_ACL, type ZooKeeper } from '@tskeeper/client'
 import { restoreMarkOf } from '@tskeeper/core'
 import { epochOf } from '@tskeeper/protocol/basics'
 import {
@@ -51,8 +51,10 @@ import { HOST, ServerFixture } from '../server-fixture.ts'
 import { ShellStage } from '../shell-stage.ts'
 
 const GOLDEN = fileURLToPath(new URL('../../../packages/storage/test/golden', import.meta.url))
+/** These add a timed pause, and job ids that tell when the job was first due. */
+const WITH_TIMED_IDS = ['0.11.0']
 /** These add a queue's limits, postponed jobs, the counts of waiting workers, the client's pins, and the folder `records`. */
-const WITH_LIMITS = ['0.10.0']
+const WITH_LIMITS = ['0.10.0', ...WITH_TIMED_IDS]
 /** These add a queue's pause, and the worker's name in a claim. */
 const WITH_PAUSE = ['0.9.0', ...WITH_LIMITS]
 /** These add delayed jobs, an ensemble that awaits its restore, and the folders `saved` and `swapped`. */
@@ -102,6 +104,17 @@ async function startOn(
   const directory = mkdtempSync(join(tmpdir(), 'tskeeper-integration-'))
   cpSync(join(GOLDEN, format, name), join(directory, 'data'), { recursive: true })
   return await ServerFixture.start({ ...PROPERTIES, ...more }, { directory, runtime })
+}
+
+/** Rates and timed pauses follow the server's clock, and delays the client's. Both start `laterMs` after the directory was written. */
+async function connectWhenWritten(format: string, laterMs = 0): Promise<ZooKeeper> {
+  const { timeMs } = JSON.parse(readFileSync(join(GOLDEN, format, 'alone/version-2/tskeeper.alive'), 'utf8'))
+  const real = nodeRuntime().clock
+  const offsetMs = timeMs + laterMs - real.nowMs()
+  const clock = { nowMs: () => real.nowMs() + offsetMs, monotonicMs: () => real.monotonicMs() }
+  const server = await startOn(format, {}, 'alone', { clock })
+  onTestFinished(() => server[Symbol.asyncDispose]())
+  return await connect(`${HOST}:${server.port}`, { runtime: { ...clientRuntime(), clock } })
 }
 
 for (const format of FORMATS) {
@@ -587,13 +600,7 @@ test.each(WITH_PAUSE)('a claim of %s holds its job, and names its worker', async
 })
 
 test.each(WITH_LIMITS)('a queue of %s keeps its limits, and its earlier claims count toward the rate', async (format) => {
-  // The window follows the server's clock, so that clock runs on from the time when the directory was written.
-  const { timeMs } = JSON.parse(readFileSync(join(GOLDEN, format, 'alone/version-2/tskeeper.alive'), 'utf8'))
-  const real = nodeRuntime().clock
-  const offsetMs = timeMs - real.nowMs()
-  const clock = { nowMs: () => real.nowMs() + offsetMs, monotonicMs: () => real.monotonicMs() }
-  await using server = await startOn(format, {}, 'alone', { clock })
-  await using zk = await connect(`${HOST}:${server.port}`)
+  await using zk = await connectWhenWritten(format)
   const queue = new FifoQueue(zk, '/hooks')
   expect(await queue.limits()).toEqual({ runningMax: 5, rate: { count: 3, windowMs: 3_600_000 } })
   expect(decodeText((await queue.take()).data)).toBe('third')
@@ -626,11 +633,12 @@ test.each(WITH_LIMITS)('a job that a handler of %s has given back keeps its dela
 
 const ON_BOTH_ROUTES = WITH_LIMITS.flatMap((format) => ['leader', 'fallback'].map((route) => [format, route] as const))
 
-test.each(ON_BOTH_ROUTES)('a worker passes a stalled worker of %s that waits for two jobs: %s route', async (format, route) => {
+test.each(ON_BOTH_ROUTES)('a worker passes a stalled worker of %s: %s route', async (format, route) => {
   await using server = await startOn(format, {}, 'busy')
   await using zk = await connect(`${HOST}:${server.port}`)
   const [place = ''] = await zk.children('/idle/waiting')
-  expect(place).toMatch(/-wants-2-/)
+  // No other release stores the number of jobs that a worker waits for.
+  expect(place).toMatch(format === '0.10.0' ? /-wants-2-lock-/ : /-lock-/)
   const queue = new FifoQueue(route === 'leader' ? zk : withQueueFallback(zk), '/idle')
   const { taking: taken } = await idleTake(zk, queue)
   await queue.put('job')
@@ -671,4 +679,48 @@ test.each(WITH_LIMITS)('the location that %s has recorded for a relative `dataDi
     properties: new Map(),
   })
   expect(() => checkDataLocation(config, disk)).toThrow('the data of the last start is in /var/lib/tskeeper/data.')
+})
+
+/** The length of the timed pause, and of the delays in the queue `/aged`. */
+const HOUR_MS = 3_600_000
+
+test.each(WITH_TIMED_IDS)('a timed pause of %s holds the jobs back until it is resumed', async (format) => {
+  await using zk = await connectWhenWritten(format)
+  const queue = new FifoQueue(zk, '/throttled')
+  expect([await queue.isPaused(), await queue.poll()]).toEqual([true, null])
+  await queue.resume()
+  expect(decodeText((await queue.take()).data)).toBe('held')
+})
+
+test.each(WITH_TIMED_IDS)('a timed pause of %s ends by itself', async (format) => {
+  await using zk = await connectWhenWritten(format, HOUR_MS)
+  expect((await zk.get('/throttled/_tskeeper_paused_for')).text()).toBe(`${HOUR_MS}`)
+  expect(decodeText((await new FifoQueue(zk, '/throttled').take()).data)).toBe('held')
+})
+
+test.each(WITH_TIMED_IDS)('the retried, delayed and attached jobs of %s keep their keys and states', async (format) => {
+  await using zk = await connectWhenWritten(format)
+  const queue = new FifoQueue(zk, '/aged')
+  const states = { retried: 'delayed', delayed: 'delayed', attached: 'waiting' }
+  for (const [deduplicationKey, state] of Object.entries(states)) {
+    await queue.put('again', { deduplicationKey })
+    expect(await queue.job({ deduplicationKey })).toMatchObject({ state })
+  }
+  expect([await queue.size(), await new FifoQueue(zk, '/first-stage').size()]).toEqual([3, 0])
+})
+
+test.each(WITH_TIMED_IDS)('the jobs of %s run after their delays, with their attempts and first due times', async (format) => {
+  await using zk = await connectWhenWritten(format, HOUR_MS)
+  const dueTimes = JSON.parse((await zk.get('/aged-times')).text())
+  const queue = new FifoQueue(zk, '/aged')
+  const taken: Record<string, unknown> = {}
+  for (let count = 0; count < 3; count++) {
+    const { data, attempt, firstDueMs } = await queue.take()
+    taken[decodeText(data)] = { attempt, firstDueMs }
+  }
+  expect(taken).toEqual({
+    retried: { attempt: 2, firstDueMs: dueTimes.retried },
+    delayed: { attempt: 1, firstDueMs: dueTimes.delayed },
+    attached: { attempt: 1, firstDueMs: dueTimes.attached },
+  })
 })
