@@ -13,23 +13,7 @@ interface Break {
   readonly findings: readonly string[]
 }
 
-export const BREAKS: readonly Break[] = [
-  {
-    changelog: 'Jobs know their age',
-    check: 'examples',
-    findings: [
-      `the examples of recipes.md run in their order: AssertionError: expected [ 'I hold the lock, with token 7', 'report', 'job', 'shard', 'shard', 'shard', 'mail to ann@example.com', '1', 'waiting', 'sales true', 'queue_jobs{queue="/rebuilds",state="waiting"} 0`,
-    ],
-  },
-  {
-    changelog: 'On our servers, idle workers wait',
-    check: 'mishaps',
-    findings: [
-      'queue, no permission to write, the instances after their tasks: NO_AUTH and NO_AUTH, now running and NO_AUTH',
-      'queue, no permission to write, work goes on afterwards: false, now true',
-    ],
-  },
-]
+export const BREAKS: readonly Break[] = []
 
 export function listedFor(check: Check): string[] {
   return BREAKS.filter((each) => each.check === check).flatMap(({ findings }) => findings)

@@ -63,8 +63,6 @@ function combine(release: string): string {
   // The examples and the manual import `tskeeper`, like a program that has installed it.
   mkdirSync(join(parent, 'node_modules'))
   symlinkSync(REPOSITORY, join(parent, 'node_modules/tskeeper'))
-  // That release's manual has programs install their own `tsx`.
-  symlinkSync(join(release, 'node_modules/tsx'), join(parent, 'node_modules/tsx'))
   const tree = join(parent, 'tree')
   const copy = (path: string): void => cpSync(join(release, path), join(tree, path), { recursive: true })
   for (const path of ['tests', 'examples', 'conf', 'docs', 'README.md']) copy(path)

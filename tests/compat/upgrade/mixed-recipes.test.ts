@@ -223,15 +223,12 @@ describe.each([
     expect([doubled, ran.length, new Set(ran).size]).toEqual([[], paths.size, paths.size])
   })
 
-  /** Today's client on each member. */
-  const todaysSides = () => sides.filter((_, at) => at % 2 === 1)
-
   test('attached puts add one job for each key, and each runs once', async () => {
     const [queues, keys] = [queuesAt('/first'), numbers.slice(0, 20)]
     await Promise.all([...keys, ...keys].sort().map(async (key) => queues[0]?.put(`${key}`)))
     const shutdown = new AbortController()
     const workers = Promise.all(
-      todaysSides().map(({ zk, FifoQueue, decodeText }) =>
+      sides.map(({ zk, FifoQueue, decodeText }) =>
         new FifoQueue(zk, '/first').process(
           (data, { attachPut }) => attachPut(new FifoQueue(zk, '/second'), data, { deduplicationKey: decodeText(data) }),
           { concurrency: 4, signal: shutdown.signal },
@@ -249,22 +246,24 @@ describe.each([
     expect([ran.toSorted((left, right) => left - right), await queues[0]?.failed.size()]).toEqual([keys, 0])
   })
 
-  test("a timed pause stops only today's workers, and ends by itself", async () => {
-    const [oldOnFollower, onFollower, oldOnLeader, onLeader] = queuesAt('/timed')
-    for (const job of 'abcd') await onFollower?.put(job)
-    await onFollower?.pause({ durationMs: 3_600_000 })
-    await Promise.all(sides.map(({ zk }) => zk.sync('/timed')))
-    expect([await onFollower?.poll(), await onLeader?.poll(), await oldOnLeader?.isPaused()]).toEqual([null, null, false])
-    for (const queue of [oldOnFollower, oldOnLeader]) await (await queue?.take())?.acknowledge()
-    await onLeader?.resume()
-    await onLeader?.pause({ durationMs: 300 })
+  test.each(FIRST)('a timed pause of %s stops all workers, and ends by itself', async (first) => {
+    const at = FIRST.indexOf(first)
+    const path = `/timed-${at}`
+    const queues = queuesAt(path)
+    const pausing = queues[at]
+    for (const job of 'abcd') await pausing?.put(job)
+    await pausing?.pause({ durationMs: 3_600_000 })
+    await Promise.all(sides.map(({ zk }) => zk.sync(path)))
+    for (const queue of queues) expect([await queue.poll(), await queue.isPaused()]).toEqual([null, true])
+    await queues[1 - at]?.resume()
+    await pausing?.pause({ durationMs: 300 })
     const [{ zk }] = sides as [Side]
-    await Promise.all(sides.map(({ zk }) => zk.sync('/timed')))
-    const { ctime } = (await zk.get('/timed/_tskeeper_paused_for')).stat
-    const entries = await Promise.all([onFollower?.take(), onLeader?.take()])
-    await zk.sync('/timed')
+    await Promise.all(sides.map(({ zk }) => zk.sync(path)))
+    const { ctime } = (await zk.get(`${path}/_tskeeper_paused_for`)).stat
+    const entries = await Promise.all(queues.map((queue) => queue.take()))
+    await zk.sync(path)
     for (const entry of entries)
-      expect((await zk.get(`${entry?.path.replace('entries', 'taken')}`)).stat.ctime).toBeGreaterThanOrEqual(ctime + 300)
+      expect((await zk.get(entry.path.replace('entries', 'taken'))).stat.ctime).toBeGreaterThanOrEqual(ctime + 300)
   })
 
   test('runningMax holds for all workers together', async () => {

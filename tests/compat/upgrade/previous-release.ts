@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
 
 export const REPOSITORY = fileURLToPath(new URL('../../..', import.meta.url))
 
-export const PREVIOUS = { version: '0.10.0', commit: '0486c4aa03e5696a8ddf11afe4f8fdd86ed14d7e' } as const
+export const PREVIOUS = { version: '0.11.0', commit: '9fdd9cbd39e17e8977b9bdc431e1827a03e24683' } as const
 
 /** The built checkout of the previous release. The first call builds it. */
 export function previousCheckout(): string {

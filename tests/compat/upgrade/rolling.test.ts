@@ -130,7 +130,7 @@ test("members with quorum.auth.password are downgraded one by one, each with the
   }
 })
 
-test('before the upgrade, doctor warns of a backup job that only the previous release admits', async () => {
+test('before the upgrade, doctor warns of a backup job that will be refused', async () => {
   const adminPorts = await Promise.all(MEMBERS.map(() => freePort()))
   await using ensemble = await ProcessEnsemble.start(MEMBERS, {
     config: {
