@@ -12,10 +12,10 @@
 //
 // `isComplete` is false if the server no longer has some results from before the first outcome.
 //
-// A byte follows the query: the client accepts that a partitioned member releases it. Servers of 0.9.0 keep a client that omits it.
+// A byte follows the query: the client accepts that a partitioned member releases it.
 //
-// A second byte asks for the server's `jute.maxbuffer`. The body then ends with that int, even if it has nothing else. Servers of 0.10.0
-// ignore the byte, and no outcome is as short as an int. A client without `retryWrites` asks only for the limit, with a `relativeZxid` of 0.
+// A second byte asks for the server's `jute.maxbuffer`. The body then ends with that int, even if it has nothing else. No outcome is as
+// short as an int. A client without `retryWrites` asks only for the limit, with a `relativeZxid` of 0.
 
 /** The reserved xids. Other clients count up from 1, or from the Unix time in seconds, which is above this range. */
 export const KEPT_XID_MIN = 0x20000000
@@ -24,10 +24,7 @@ export const KEPT_XID_MAX = 0x3fffffff
 /** No reply with outcomes is longer than this. */
 export const OUTCOMES_BYTES_MAX: number = 256 * 1024
 
-/**
- * Replaces the zxid for the rest in the last reply. It announces that the client may probe this server with connections that send nothing.
- * Clients of 0.9.0 probe only after this value.
- */
+/** Replaces the zxid for the rest in the last reply. It says that the client may probe this server with connections that send nothing. */
 export const OUTCOMES_END_ALLOWING_PROBES: number = -2
 
 /** Whether servers keep the result of the write with this xid. */

@@ -134,7 +134,9 @@ test('doctor lists no wide parent, and asks the server about the nodes below it'
     await Promise.all(Array.from({ length: 510 }, (_, at) => zk.create(`/app/${batch}-${at}-${'x'.repeat(250)}`)))
   expect(await stage.findings('job:pw')).toEqual([])
   await stage.run('super:pw', 'shell', 'setAcl', '/app/node', APP)
-  expect(await stage.findings('job:pw')).toMatchObject([{ severity: 'warning', problem: expect.stringContaining('refused') }])
+  const refused = [{ severity: 'warning', problem: expect.stringContaining('refused') }]
+  expect(await stage.findings('job:pw')).toMatchObject(refused)
+  expect(await stage.findingsAs('3.9.5-tskeeper.0.11.0', 'job:pw')).toMatchObject(refused)
   for (const [login, severity] of Object.entries({ 'job:pw': 'warning', 'monitor:pw': 'note' }))
     expect(await stage.findingsAs('3.9.5-tskeeper.0.10.0', login)).toMatchObject([
       { severity, problem: expect.stringContaining('Only a part'), remedy: expect.stringContaining('superDigest') },

@@ -190,11 +190,11 @@ test('an unreachable election port is reported with the reason', () => {
 })
 
 test('different releases are a note', () => {
-  const version = '3.9.5-tskeeper.0.11.0, built on 2027-01-01 00:00 UTC'
+  const version = '3.9.5-tskeeper.0.12.0, built on 2027-01-01 00:00 UTC'
   expect(told(checkVersions(exampleEnsembleInfo([exampleMember(1), exampleMember(2, {}, { version })])))).toEqual([
-    'note: The members run different releases: tskeeper 0.10.0 (server 1); tskeeper 0.11.0 (server 2).',
+    'note: The members run different releases: tskeeper 0.11.0 (server 1); tskeeper 0.12.0 (server 2).',
   ])
-  const skipped = exampleMember(2, {}, { version: version.replace('0.11.0', '0.9.0') })
+  const skipped = exampleMember(2, {}, { version: version.replace('0.12.0', '0.10.0') })
   expect(checkVersions(exampleEnsembleInfo([exampleMember(1), skipped]))).toMatchObject([{ severity: 'warning' }])
 })
 

@@ -11,7 +11,7 @@ const GIB = 1024 ** 3
 export function exampleDiagnosis(id: number, changed: Partial<ServerDiagnosis> = {}): ServerDiagnosis {
   return {
     server_id: id,
-    version: '3.9.5-tskeeper.0.10.0, built on 2026-11-20 00:00 UTC',
+    version: '3.9.5-tskeeper.0.11.0, built on 2026-11-20 00:00 UTC',
     time: 0,
     serving_state: 'serving',
     server_state: id === 1 ? 'leader' : 'follower',

@@ -18,7 +18,7 @@ test.each([
   ['has no paths', withPaths(3, ''), 'error', 'not set'],
   ["runs Apache's server", withoutAdmin('3.9.5-abc'), 'error', 'not supported by ZooKeeper 3.9.5'],
   ['runs an unsupported release', withoutAdmin('3.9.5-tskeeper.0.4.0'), 'error', 'not supported by tskeeper 0.4.0'],
-  ['has no admin port', withoutAdmin('3.9.5-tskeeper.0.10.0'), 'warning', 'unknown'],
+  ['has no admin port', withoutAdmin('3.9.5-tskeeper.0.11.0'), 'warning', 'unknown'],
   ['is down', unreachableMember(3), 'warning', 'unknown'],
 ])('a voter that %s is reported', (_, third, severity, value) => {
   expect(checkAclInheritance(exampleEnsembleInfo([withPaths(1), withPaths(2), third]))).toMatchObject([

@@ -63,8 +63,9 @@ test.each([[[1, 2]], [[5, 6]]])('a member without a quorum outweighs the strange
 test.each([
   ['0.1.0', false],
   ['0.9.0', false],
-  ['0.10.0', true],
+  ['0.10.0', false],
   ['0.11.0', true],
+  ['0.100.0', true],
   ['1.0.0', true],
 ])('the diagnosis of release %s is used: %s', async (release, isUsed) => {
   const version = `3.9.5-tskeeper.${release}, built on 2027-01-01 00:00 UTC`

@@ -300,7 +300,7 @@ abstract class Queue<T> implements TakeSide {
    * or are being claimed finish. `put`, `cancel` and the queue `failed` go on. Does nothing if the queue is paused.
    *
    * With `durationMs`, the pause ends by itself, by the servers' clock. It never shortens a longer one, or ends one without a duration.
-   * kazoo ignores both kinds, and workers of release 0.10.0 a timed one. The call refuses a path that is no queue, but a parent of queues.
+   * kazoo ignores both kinds. The call refuses a path that is no queue, but a parent of queues.
    *
    * A pause is a node, so it needs the permission `create` on `<path>`, and a timed one also `delete` and `read`. The node gets
    * the option `acl`, or else the ACL of `<path>` or its nearest ancestor. If this client cannot copy that ACL, the node is read-only for
@@ -413,7 +413,7 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * wakes as many as there is work for, and they look again three times per session timeout. Servers also answer counts, pages and
  * lookups, so a client's traffic and memory do not grow with the backlog, which is tested up to a million entries.
  *
- * With Apache's servers and those of 0.10.0, clients use a fallback with the same guarantees. Consumers then claim in turns, about one batch
+ * With Apache's servers, clients use a fallback with the same guarantees. Consumers then claim in turns, about one batch
  * in three round trips however many they are, so raise `concurrency`. Each client lists and watches the backlog, unless it only puts
  * without keys. It warns beyond 200,000 entries, and rejects if the listing exceeds `maxReplyBytes`.
  *

@@ -9,6 +9,6 @@ export function checkAdminPorts({ members }: EnsembleInfo): readonly Finding[] {
       severity: 'note',
       problem: `${capitalize(member.name)} (${softwareVersionOf(member) ?? 'unknown release'}) was not examined: ${member.adminProblem ?? 'its admin port is unknown'}.`,
       meaning: 'Its clock, disks, limits and certificates are unknown.',
-      remedy: "Name the admin ports with --admin host:port,... Apache's servers and releases before 0.10.0 cannot be examined.",
+      remedy: "Name the admin ports with --admin host:port,... Apache's servers and releases before 0.11.0 cannot be examined.",
     }))
 }

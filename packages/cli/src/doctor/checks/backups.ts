@@ -1,12 +1,12 @@
 // Predicts whether this release admits a backup with doctor's credentials. It reads the ACLs at the client port, so that it also works
-// before an upgrade or a switch from Apache's server, whose admin port asks only the root's ACL.
+// before a switch from Apache's server, whose admin port asks only the root's ACL.
 
 import { type Identity, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import { hasMaskedPasswordHash } from '@tskeeper/protocol'
 import { addressText, shownText } from '@tskeeper/protocol/basics'
 import { type Acl, childPath, Perm } from '@tskeeper/protocol/server'
 import { permsNeededOnNode } from '@tskeeper/server/internal/security/auth/whole-tree-access'
-import { generateDigest, ipScheme, SERVER_VERSION } from '@tskeeper/server/internal/tools'
+import { generateDigest, ipScheme, isSupportedRelease } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../../command/command-error.ts'
 import { ShellError } from '../../command/shell-error.ts'
 import { type AdminConnector, sendAdminCommand } from '../../connect/admin-client.ts'
@@ -115,13 +115,13 @@ async function predict(member: MemberInfo, connector: Connector, isApache: boole
   return hasLogin || isApache ? [partial] : null
 }
 
-/** The server's own verdict; null if it gives none. Only this release is asked, because another might answer with a snapshot. */
+/** The server's own verdict; null if it gives none. Only a supported release is asked, because another might send a snapshot. */
 async function askForecast(
   member: MemberInfo,
   caller: AdminConnector,
 ): Promise<'admitted' | 'closed root' | 'closed node' | null> {
   const { admin } = member.endpoint
-  if (admin === null || member.diagnosis === null || softwareVersionOf(member) !== `tskeeper ${SERVER_VERSION}`) return null
+  if (admin === null || member.diagnosis === null || !isSupportedRelease(softwareVersionOf(member) ?? '')) return null
   const signal = AbortSignal.timeout(DEADLINE.deadlineMs)
   const reply = await sendAdminCommand(admin, 'snapshot?forecast=true', caller, null, signal).catch((error: unknown) => {
     if (!(error instanceof CommandError)) throw error

@@ -130,7 +130,7 @@ export class TakenEntry implements AsyncDisposable {
   /**
    * When the job was first due, in milliseconds since 1970 by its producer's clock. Retries do not change it, so it tells the job's age.
    * But if `runNow` has ended the job's first delay, each retry resets it until that delay would have ended.
-   * For a job of kazoo or of release 0.10.0, it is the time of its last retry.
+   * For a job of kazoo, or one that was stored before release 0.11.0, it is the time of its last retry.
    */
   readonly firstDueMs: number
   /** Why and when the job failed, for an entry of the queue `failed`. Otherwise null. */

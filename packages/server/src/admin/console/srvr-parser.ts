@@ -43,7 +43,7 @@ export function parseSrvrAnswer(text: string): SrvrAnswer {
   }
 }
 
-/** From `3.9.5-tskeeper.0.10.0, built on ...` to `tskeeper 0.10.0`; from `3.9.3-c26634f, built on ...` to `ZooKeeper 3.9.3`. */
+/** From `3.9.5-tskeeper.0.12.0, built on ...` to `tskeeper 0.12.0`; from `3.9.3-c26634f, built on ...` to `ZooKeeper 3.9.3`. */
 export function softwareName(version: string): string {
   const [release = '', build = ''] = (version.split(',')[0] ?? '').split(/-(.*)/)
   return build.startsWith('tskeeper.') ? build.replace('.', ' ') : `ZooKeeper ${release}`
@@ -56,5 +56,5 @@ function count(text: string): number {
 
 /** Whether the admin replies of this software, as `softwareName` names it, have the fields that we read. Any other counts as Apache's. */
 export function isSupportedRelease(software: string): boolean {
-  return /^tskeeper (?!0\.\d\.)/.test(software)
+  return /^tskeeper (?!0\.(\d|10)\.)/.test(software)
 }

@@ -14,7 +14,7 @@ const BYTES_PER_MEGABYTE = 1024 * 1024
  * `java` describe the JavaScript runtime, or say `<NA>`.
  * ```
  * Environment:
- * zookeeper.version=3.9.5-tskeeper.0.1.0, built on 2026-11-20 00:00 UTC
+ * zookeeper.version=3.9.5-tskeeper.0.12.0, built on 2027-01-09 00:00 UTC
  * host.name=node-1.example.com
  * java.version=26.15.0
  * ```
@@ -116,7 +116,7 @@ export const isro: FourLetterWord = defineFourLetterWord(
 /**
  * All metrics, one tab-separated key and value per line:
  * ```
- * zk_version      3.9.5-tskeeper.0.1.0, built on 2026-11-20 00:00 UTC
+ * zk_version      3.9.5-tskeeper.0.12.0, built on 2027-01-09 00:00 UTC
  * zk_server_state standalone
  * zk_avg_latency  0.7013
  * ```

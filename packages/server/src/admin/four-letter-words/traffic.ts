@@ -12,7 +12,7 @@ import type { PathAccess } from '../path-visibility.ts'
 /**
  * The server's state:
  * ```
- * Zookeeper version: 3.9.5-tskeeper.0.1.0, built on 2026-11-20 00:00 UTC
+ * Zookeeper version: 3.9.5-tskeeper.0.12.0, built on 2027-01-09 00:00 UTC
  * Latency min/avg/max: 0/1.2317/11
  * Received: 259
  * Sent: 262
