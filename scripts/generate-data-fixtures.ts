@@ -195,9 +195,12 @@ async function storeAgedJobs(zk: ZooKeeper): Promise<void> {
   stage.attachPut(queue, 'attached', { deduplicationKey: 'attached' })
   await stage.acknowledge()
 
-  const dueTimes: Record<string, number | undefined> = {}
-  for (const deduplicationKey of ['retried', 'delayed', 'attached'])
-    dueTimes[deduplicationKey] = (await queue.job({ deduplicationKey }))?.firstDueMs
+  const dueTimes: Record<string, number | null> = {}
+  for (const deduplicationKey of ['retried', 'delayed', 'attached']) {
+    const job = await queue.job({ deduplicationKey })
+    if (job === null || job.state === 'failed') throw new Error(`the job with the key ${deduplicationKey} is not in /aged`)
+    dueTimes[deduplicationKey] = job.firstDueMs
+  }
   await zk.create('/aged-times', JSON.stringify(dueTimes))
 }
 
