@@ -12,6 +12,7 @@ import type { AuditLog } from './audit/audit-log.ts'
 import { checkDataLocation, recordDataLocation } from './config/data-location.ts'
 import { localMember } from './config/local-member.ts'
 import { hasClientTls, type ServerConfig } from './config/server-config.ts'
+import { checkMemberPassword } from './config/weak-passwords.ts'
 import { SERVER_VERSION } from './config/version.ts'
 import type { IoThreads } from './connections/threads/io-threads.ts'
 import type { ServerContext } from './context/server-context.ts'
@@ -79,6 +80,7 @@ async function startRole(config: ServerConfig, options: StartOptions, auditLog: 
   checkDataLocation(config, options.runtime.disk)
   const hasConsole = config.isConsoleEnabled && config.admin.isEnabled && options.runtime.http !== undefined
   const logger = hasConsole ? new RecentLogBuffer(options.logger, options.runtime.clock) : options.logger
+  checkMemberPassword(config, options.runtime.disk, logger)
   const sasl = await startSaslIfConfigured(config, { ...options, logger })
   const { disk, clock, timers } = options.runtime
   let lock: ReturnType<typeof lockDirectories> = null

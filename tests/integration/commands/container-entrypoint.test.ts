@@ -387,7 +387,7 @@ test.each([
   ['secureClientPort=% ssl.keyStore.location=/k.pem', 'ssl.protocol=TLSv1.3', true],
   ['', 'metricsProvider.httpHost=127.0.0.1', false],
   [`${METRICS} metricsProvider.httpPort=%`, 'metricsProvider.httpHost=127.0.0.1', true],
-  [`${TWO_MEMBERS} quorum.auth.password=x`, QUORUM_SASL, false],
+  [`${TWO_MEMBERS} quorum.auth.password=hush-hush-hush-hush`, QUORUM_SASL, false],
   [TWO_MEMBERS, QUORUM_SASL, true],
 ])('a mounted file with "%s" lacks the protection %s: %s', async (lines, extra, isLacking) => {
   const { entry, path, doctor } = await enterWithMountedFile(lines, extra)

@@ -46,7 +46,7 @@ describe.runIf(process.platform === 'linux')('doctor --pid', () => {
     [{ ours: 'sslQuorum=true' }, 2, 'Only tskeeper'],
     [{ ours: 'ssl.ciphersuites=hush' }, 2, 'Only tskeeper'],
     [{ ours: 'acl.inherit=/\nconsole.password=hush\nhistory.retain=7d\nssl.protocol=TLSv1.3' }, 0, 'carry over.'],
-    [{ lines: `${MEMBER}\nquorum.auth.password=hush` }, 2, "could not join Apache's members"],
+    [{ lines: `${MEMBER}\nquorum.auth.password=hush-hush-hush-hush` }, 2, "could not join Apache's members"],
     [{ ours: 'reconfigEnabled=true' }, 2, 'Only tskeeper'],
     [{ ours: 'server.1=127.0.0.1:2888:3888' }, 2, 'Only tskeeper'],
     [{ ours: 'admin.restore.enabled=false\nssl.quorum.allowReverseDnsLookup=false\nssl.crl=true' }, 0, 'carry over.'],

@@ -39,7 +39,7 @@ const FEATURES = [
   `-${SASL} -sessionRequireClientSASLAuth=true -${JAAS}=all.conf`,
   `quorum.auth.enableSasl=true -${JAAS}=all.conf`,
   `${METRICS} metricsProvider.httpPort=@5`,
-  '-quorum.auth.password=hush',
+  '-quorum.auth.password=hush-hush-hush-hush',
   'dataLogDir=./logs',
 ]
 const MISTAKES = [
@@ -59,6 +59,8 @@ const MISTAKES = [
   '-admin.forceHttps=true -admin.bindFailure=exit',
   '-datadir.autocreate=false',
   '-db.autocreate=false',
+  '-quorum.auth.password=short',
+  '-console.password=None',
   'dataDir=./all.conf',
   'dataLogDir=./all.conf/logs',
   '-awaitRestore=yes',

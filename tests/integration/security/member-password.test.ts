@@ -26,7 +26,7 @@ test('the rolling steps keep the ensemble and its observer serving', async () =>
   for (const id of ensemble.ids) expect(ensemble.process(id).log()).toContain('and requires them to authenticate')
 })
 
-const LOGINS = { no: {}, the: PASSWORD_LOGIN, another: { 'quorum.auth.password': 'other' } }
+const LOGINS = { no: {}, the: PASSWORD_LOGIN, another: { 'quorum.auth.password': 'the-secret-of-another-ensemble' } }
 
 // The ids decide which side keeps an election connection.
 test.each([

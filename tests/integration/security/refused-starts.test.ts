@@ -7,6 +7,7 @@ import { loadConfig, nodeRuntime, silentLogger, startServer } from '@tskeeper/se
 import { expect, onTestFinished, test } from 'vitest'
 import { runCommand } from '../../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../support/fake-environment.ts'
+import { RecordingLogger } from '../../support/recording-logger.ts'
 import { createServerDirectory, freePort, removeServerDirectory } from '../../support/server-process.ts'
 import { isPosix } from '../../support/system.ts'
 
@@ -22,10 +23,10 @@ const BASE = [
   'admin.serverPort=@',
 ]
 
-async function start(path: string, workingDirectory: string): Promise<void> {
+async function start(path: string, workingDirectory: string, logger = silentLogger): Promise<void> {
   const runtime = nodeRuntime()
   const config = loadConfig(path, { disk: runtime.disk, logger: silentLogger, workingDirectory, properties: new Map() })
-  await (await startServer(config, { runtime, logger: silentLogger })).stop()
+  await (await startServer(config, { runtime, logger })).stop()
 }
 
 test.each<[reason: string, lines: string[], hasRunElsewhere?: boolean]>([
@@ -41,6 +42,9 @@ test.each<[reason: string, lines: string[], hasRunElsewhere?: boolean]>([
   ['minutes, not months', ['history.retain=3M']],
   ['takes /app ; orders as the name of one node', ['acl.inherit=/a,/app ; orders']],
   ['quorum.auth.password is empty', [...MEMBER, 'quorum.auth.password=']],
+  ['quorum.auth.password is a placeholder', [...MEMBER, 'quorum.auth.password=null']],
+  ['quorum.auth.password has fewer than 16 characters', [...MEMBER, `quorum.auth.password=${'x'.repeat(15)}`]],
+  ['console.password is a placeholder', ['console.password=$PW']],
   [
     'ssl.keyStore.location is not set',
     ['secureClientPort=@', 'secureClientPortAddress=127.0.0.1', `ssl.keystore.location=${KEY}`],
@@ -73,7 +77,7 @@ test.each<[reason: string, lines: string[], hasRunElsewhere?: boolean]>([
   const environment = new FakeEnvironment({}, here)
   const exitCode = await runCommand(['doctor', '--json', '--config', path], environment)
   // These refusals come after the file has loaded, so the other checks can run.
-  if (/location is not set|Only if|no directory|last start/.test(reason)) {
+  if (/location is not set|Only if|no directory|last start|16 characters/.test(reason)) {
     const finding = expect.objectContaining({ severity: 'error', problem: expect.stringContaining(reason) })
     expect([exitCode, JSON.parse(environment.stdout).findings]).toEqual([2, expect.arrayContaining([finding])])
   } else {
@@ -107,4 +111,27 @@ test.runIf(isPosix)('a start through a link to the file finds the record of its 
   symlinkSync(path, link)
   await start(path, join(directory, 'first'))
   await expect(start(link, join(directory, 'second'))).rejects.toThrow('the data of the last start is in')
+})
+
+test('a member with data starts with a short password, and both the start and doctor --config warn', async () => {
+  const directory = createServerDirectory()
+  onTestFinished(() => removeServerDirectory(directory))
+  const path = join(directory, 'zoo.cfg')
+  const here = join(directory, 'here')
+  for (const name of ['here', 'member']) mkdirSync(join(directory, name), { recursive: true })
+  writeFileSync(join(directory, 'member/myid'), '1')
+  let text = [...BASE, ...MEMBER].join('\n')
+  while (/[=:]@/.test(text)) text = text.replace(/(?<=[=:])@/, `${await freePort()}`)
+  writeFileSync(path, `${text}\nquorum.auth.password=${'x'.repeat(16)}`)
+  await start(path, here)
+
+  writeFileSync(path, `${text}\nquorum.auth.password=short`)
+  const environment = new FakeEnvironment({}, here)
+  await runCommand(['doctor', '--json', '--config', path], environment)
+  const findings: { problem: string; severity: string }[] = JSON.parse(environment.stdout).findings
+  const severities = findings.filter(({ problem }) => problem.includes('quorum.auth.password')).map(({ severity }) => severity)
+  expect(severities).toEqual(['warning'])
+  const logger = new RecordingLogger()
+  await start(path, here, logger)
+  expect(logger.lines).toContainEqual(expect.stringContaining('warn quorum.auth.password has fewer than 16 characters'))
 })

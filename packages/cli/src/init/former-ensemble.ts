@@ -5,7 +5,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { parseEnv } from 'node:util'
 import { addressText, messageOf, shownText } from '@tskeeper/protocol/basics'
-import { formatProperty, isIpv6Wildcard, redactFlagName, shownLine } from '@tskeeper/server/internal/config/index'
+import { isFitForNewMember, isPlaceholder, formatProperty, isIpv6Wildcard, redactFlagName, shownLine } from '@tskeeper/server/internal/config/index'
 import { generateDigest, isArchive, isKnownHash, type Member, parseMembershipText } from '@tskeeper/server/internal/tools'
 import { readText, SHELL_COMMENTS } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
@@ -81,7 +81,9 @@ export function readFormerEnsemble(path: string, environment: Environment): Form
   const ports = takePorts(settings, voters, wasArchive)
   if (ports[0] === undefined)
     throw new CommandError(`${path} names no client port. Add the old clientPort or secureClientPort to it`)
-  if (settings.get(MEMBER_PASSWORD_KEY) === '') settings.delete(MEMBER_PASSWORD_KEY)
+  // The new members would refuse these passwords, so they get new ones.
+  if (!isFitForNewMember(settings.get(MEMBER_PASSWORD_KEY) ?? '')) settings.delete(MEMBER_PASSWORD_KEY)
+  if (isPlaceholder(settings.get('console.password') ?? '')) settings.delete('console.password')
   const isOn = (key: string): boolean => settings.get(key)?.toLowerCase() === 'true'
   const usesJaas = !settings.has(MEMBER_PASSWORD_KEY) && isOn('quorum.auth.enableSasl')
   const dropped = [...settings.keys()].filter(

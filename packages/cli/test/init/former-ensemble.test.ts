@@ -51,8 +51,10 @@ test.each([
 const NEW_PASSWORD = expect.stringMatching(/^\w{40}$/)
 
 test.each([
-  ['quorum.auth.password=hush', 'hush'],
-  ['quorum.auth.password=hush quorum.auth.learnerRequireSasl=false', 'hush'],
+  ['quorum.auth.password=hush-hush-hush-hush', 'hush-hush-hush-hush'],
+  ['quorum.auth.password=hush-hush-hush-hush quorum.auth.learnerRequireSasl=false', 'hush-hush-hush-hush'],
+  ['quorum.auth.password=hush', NEW_PASSWORD],
+  ['quorum.auth.password=null console.password=undefined', NEW_PASSWORD],
   ['', NEW_PASSWORD],
   ['quorum.auth.enableSasl=false quorum.auth.serverRequireSasl=false', NEW_PASSWORD],
   ['quorum.auth.enableSasl=true quorum.auth.learnerRequireSasl=true quorum.auth.serverRequireSasl=true', null],

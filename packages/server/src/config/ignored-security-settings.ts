@@ -10,6 +10,7 @@ import { isInForce, meansFalse, meansTrue, protects } from './protections.ts'
 import type { ServerConfig } from './server-config.ts'
 import { decodeFraction, decodeJavaInteger, fileKeys, type IgnoredKey, isIgnoredSetting, type Settings } from './settings.ts'
 import type { TlsSettings } from './tls-settings.ts'
+import { isPlaceholder, placeholderProblem } from './weak-passwords.ts'
 
 /** Plausible names for a protection that are too far from its key to count as a typo. */
 const GUESSED_NAMES: readonly (readonly [guess: RegExp, key: string])[] = [
@@ -46,9 +47,23 @@ const SECURITY_WORDS =
 export function* securitySettingErrors(settings: Settings, config: ServerConfig, logger: ConfigLogger): Generator<ConfigError> {
   for (const ignored of settings.ignored) yield* ignoredKeyErrors(ignored, settings, config)
   yield* misreadValueErrors(settings, config)
+  yield* placeholderErrors(config)
   yield* javaSettingErrors(settings, config)
   yield* ineffectiveSettingErrors(settings, config, logger)
   yield* inheritingPathErrors(config)
+}
+
+/** Refuses a placeholder that would sign anybody in. `readQuorumSasl` has already checked the members' password. */
+function* placeholderErrors(config: ServerConfig): Generator<ConfigError> {
+  const { consolePassword, sasl } = config
+  if (consolePassword !== null && isInUse('console.password', config) && isPlaceholder(consolePassword))
+    yield new ConfigError(...placeholderProblem('console.password'))
+  // Without a login file, no client can use SASL.
+  if (sasl.superPassword === null || sasl.loginFile === null) return
+  const key = 'SASLAuthenticationProvider.superPassword'
+  if (sasl.superPassword === '')
+    yield new ConfigError(`${key} is empty, so anybody could log in as super`, 'write the password, or remove the setting')
+  else if (isPlaceholder(sasl.superPassword)) yield new ConfigError(...placeholderProblem(key))
 }
 
 /** Refuses a valid security setting that has no effect because of another setting, or warns if that may be intended. */
@@ -154,13 +169,13 @@ function* ignoredKeyErrors(
   config: ServerConfig,
 ): Generator<ConfigError> {
   const { key: bare, hasPrefix } = withoutPrefix(name)
-  // Without its `=`, a password becomes a part of the key, so the message must not quote that.
+  // Without its `=`, a password becomes a part of the key. That looks like a guess such as `passwordPath`, so the message quotes neither.
   const joined = configEntries.find((each) => each.isSecret && each.protects !== null && bare.startsWith(each.key))
   if (joined !== undefined && bare !== joined.key && (given === '' || !isTypo(bare, joined.key))) {
     if (isProtectionLacking(joined, bare, settings, config))
       yield new ConfigError(
-        `A ${isFromFile ? 'line' : 'flag'} starts with ${joined.key}, but no = follows, so the server would run without that password`,
-        `write ${joined.key}=PASSWORD`,
+        `The name of a ${isFromFile ? 'line' : 'flag'} has more text after ${joined.key}, so the server would run without that password`,
+        `write ${joined.key}=PASSWORD, with the = directly after the name. No setting reads this password from another file`,
       )
     return
   }

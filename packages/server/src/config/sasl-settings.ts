@@ -3,6 +3,7 @@ import { ConfigError } from '@tskeeper/core'
 import { resolvePath } from '@tskeeper/storage/disk/file-names'
 import { processUser } from '../runtime/node/system-info.ts'
 import type { Settings } from './settings.ts'
+import { isPlaceholder, placeholderProblem } from './weak-passwords.ts'
 
 /** The SASL settings. Those for clients have no effect without a JAAS login file. */
 export interface SaslSettings {
@@ -74,9 +75,6 @@ export function readSaslSettings(settings: Settings, workingDirectory: string): 
   }
 }
 
-/** What a template or a copied example leaves in place of a password. Anybody could guess it. */
-const PLACEHOLDER = /\$\{.*\}|\{\{.*\}\}|^["']?(\s*|#\s.*|\$\w+|\$\(.*\)|%\w+%|<.*>|PASSWORD|\(hidden\))["']?$/
-
 /** Null if members do not authenticate. Throws `ConfigError` for contradictory settings. */
 export function readQuorumSasl(settings: Settings): QuorumSaslSettings | null {
   const password = settings.text('quorum.auth.password')
@@ -86,11 +84,7 @@ export function readQuorumSasl(settings: Settings): QuorumSaslSettings | null {
       'quorum.auth.password is empty',
       'write the password that all members share. To admit servers without one, remove the setting',
     )
-  if (password !== null && PLACEHOLDER.test(password))
-    throw new ConfigError(
-      'quorum.auth.password is a placeholder, which anybody could guess',
-      'variables, templates and quotes are not expanded. Write the password itself, such as the output of openssl rand -hex 20',
-    )
+  if (password !== null && isPlaceholder(password)) throw new ConfigError(...placeholderProblem('quorum.auth.password'))
   // With a password, each switch follows the previous one. So one line protects, and one more gives a step of the rolling change.
   const isOn = (key: string, isPreviousOn: boolean): boolean => settings.boolean(key, password !== null && isPreviousOn)
   const isEnabled = isOn('quorum.auth.enableSasl', true)

@@ -22,6 +22,9 @@ const REASONS_FOR_PATHS: typeof REASONS = [
   [/["';,]$/, 'the last character is a part of the path. Remove it'],
 ]
 
+const OWN_PASSWORDS = ['quorum.auth.password', 'console.password']
+const MEMBER_PASSWORD_CAUTION = '. That changes the password, so for a running ensemble follow docs/operating/sasl.md'
+
 /** Takes a path as written, which may be relative. */
 export type PathExists = (path: string) => boolean
 
@@ -32,10 +35,11 @@ export type PathExists = (path: string) => boolean
 export function warnOfStrayText(lines: readonly Property[], fileName: string, logger: Logger, exists: PathExists): void {
   for (const { key, value } of lines) {
     const entry = entryOfFileKey(key)
-    // Skip secrets, because a password may contain any characters.
-    if (entry?.isSecret === true) continue
+    // Skip the secrets that files for Apache's server contain, because an existing password may have any characters.
+    if (entry?.isSecret === true && !OWN_PASSWORDS.includes(entry.key)) continue
     const reason = entry?.type === 'path' ? strayTextInPath(value, exists) : firstReason(REASONS, value)
-    if (reason !== null) logger.warn(`${shownLine({ key, value })} in ${fileName}: ${reason}`)
+    const caution = entry?.key === 'quorum.auth.password' ? MEMBER_PASSWORD_CAUTION : ''
+    if (reason !== null) logger.warn(`${shownLine({ key, value })} in ${fileName}: ${reason}${caution}`)
   }
 }
 

@@ -15,6 +15,7 @@ import { localMember } from '../config/local-member.ts'
 import { hasClientTls, type ServerConfig } from '../config/server-config.ts'
 import { logLevelOf, parseLaunchArguments, warnOfJavaAgents, warnOfJavaLogging } from '../config/system-properties.ts'
 import { outgoingTls, type TlsSettings } from '../config/tls-settings.ts'
+import { checkMemberPassword } from '../config/weak-passwords.ts'
 import { threadLauncherOf } from '../connections/threads/io-threads.ts'
 import { isNonLocalAddress } from '../runtime/node/listen-errors.ts'
 import { nodeRuntime } from '../runtime/node/node-runtime.ts'
@@ -61,7 +62,7 @@ export async function environmentErrors(config: ServerConfig, logger: Logger): P
   const runtime = nodeRuntime()
   return {
     sasl: await errorsOf([() => checkSasl(config, runtime, logger)]),
-    directories: await errorsOf([() => checkDataLocation(config, runtime.disk), () => checkDirectories(config, runtime)]),
+    directories: await errorsOf([() => checkDataLocation(config, runtime.disk), () => checkDirectories(config, runtime), () => checkMemberPassword(config, runtime.disk, logger)]),
     ports: await errorsOf([() => checkPorts(config)]),
   }
 }
