@@ -38,6 +38,7 @@ test.each<[reason: string, lines: string[], hasRunElsewhere?: boolean]>([
   ['takes /app/* as the name of one node', ['acl.inherit=/app/*']],
   ['would count as false', ['awaitRestore=true # until the backup is back']],
   ['write awaitRestore', ['awaitrestore=true']],
+  ['write db.autocreate', ['db.autoCreate=false']],
   ['write history.retain', ['history.retention=7d']],
   ['minutes, not months', ['history.retain=3M']],
   ['takes /app ; orders as the name of one node', ['acl.inherit=/a,/app ; orders']],

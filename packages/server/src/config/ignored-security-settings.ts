@@ -24,6 +24,7 @@ const GUESSED_NAMES: readonly (readonly [guess: RegExp, key: string])[] = [
   [anyOf(String.raw`ssl\.quorum\.((need|require)\.?)?client\.?(auth\w*|cert\w*)`), 'ssl.quorum.clientAuth'],
   [anyOf(String.raw`(quorum|members?|peers?|ensemble)[._]?(auth[._]?)?(password|secret)`), 'quorum.auth.password'],
   [anyOf(String.raw`a?wait\w*[._-]?(for[._-]?)?restore\w*|restore[._-]?a?wait`), 'awaitRestore'],
+  [anyOf(String.raw`((db|database)[._-]?)?auto[._-]?create([._-]?(db|database))?`), 'db.autocreate'],
   [anyOf(String.raw`history[._-]?(retain|retention|keep).*`), 'history.retain'],
 ]
 

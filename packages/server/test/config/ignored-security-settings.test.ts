@@ -176,6 +176,8 @@ test.each([
   ['PLAIN', 'console.disable=true', 'write console.enabled=false'],
   ['PLAIN', 'bindAddress=127.0.0.1', 'write clientPortAddress'],
   ['PLAIN', 'listenAddress=10.0.0.1', 'write clientPortAddress'],
+  ['PLAIN', 'autocreate=false', 'write db.autocreate'],
+  ['ENSEMBLE', '-Dzookeeper.db.autoCreate=false', 'write -Dzookeeper.db.autocreate'],
   ['PLAIN', 'aclInherit=/', 'write acl.inherit'],
   ['PLAIN', 'inheritAcl=true', 'write acl.inherit'],
   ['PLAIN', 'acl.inherit=/a acl.inherit=/b', 'would count: acl.inherit=/a and acl.inherit=/b'],
@@ -203,6 +205,8 @@ test.each([
   ['acl.inherit', '/', ''],
   ['acl.inherit', '/app', ''],
   ['listenOnIPv4Only', 'true', 'false'],
+  ['db.autocreate', 'false', 'true'],
+  ['datadir.autocreate', 'false', 'true'],
 ])('a misspelt %s stops the start with %s, but not with %s or beside the right line', (key, closed, open) => {
   const dropped = Array.from({ length: key.length }, (_, index) => key.slice(0, index) + key.slice(index + 1))
   const typos = [...dropped, key.toUpperCase(), `${key}d`, `zookeeper.${key}`]

@@ -183,12 +183,13 @@ export const basicSettings: ConfigSection = {
     setting('datadir.autocreate', 'boolean', 'Create the data directories when they are missing.', {
       property: true,
       default: 'true',
+      protects: ['false'],
     }),
     setting(
       'db.autocreate',
       'boolean',
       'With `false`, a server without data does not vote unless the file `initialize` is in its data directory.',
-      { property: true, default: 'true' },
+      { property: true, default: 'true', protects: ['false'] },
     ),
     setting('flushDelay', 'integer', 'Time to wait for more transactions before a sync of the log.', {
       property: true,
