@@ -76,6 +76,7 @@ export class Settings {
     const patterned = new Map<string, Map<string, string>>()
     const systemProperties = new Map(properties)
     const take = (entry: ConfigEntry, name: string, written: string, isFromFile: boolean, origin: string): void => {
+      if (countsAsUnset(entry, written)) return this.logUnset(entry, origin)
       const text = valueWithoutStraySecrets(entry, written)
       if (entry.type === 'pattern') {
         const values = patterned.get(entry.key) ?? new Map<string, string>()
@@ -116,6 +117,7 @@ export class Settings {
         this.ignored.push({ name: key, text, origin: `${displayedKey} in ${fileName}`, isFromFile: true })
       if (entry === null) this.warnAboutUnknownKey(key, displayedKey, fileName)
       else take(entry, key, text, true, `${key}=${shownValue(entry, text)} in ${fileName}`)
+      if (entry !== null && countsAsUnset(entry, text)) continue
       if (entry?.isField !== true) systemProperties.set(exportedName(entry, key), text)
     }
     this.systemProperties = systemProperties
@@ -288,6 +290,13 @@ export class Settings {
     return value
   }
 
+  /** Apache's server reads most empty switches as false, so one whose default is true gets a warning. */
+  private logUnset({ defaultText }: ConfigEntry, origin: string): void {
+    const message = `${origin} is empty, so it counts as not set`
+    if (defaultText === 'true') this.logger.warn(`${message}, and the default is true: write true or false`)
+    else this.logger.info(message)
+  }
+
   private override(winner: string, loser: string): void {
     this.logger.warn(`${winner} wins over ${loser}`, undefined, 'overridden')
     this.overridden.push({ origin: loser, reason: `${winner} wins.` })
@@ -393,6 +402,16 @@ export class Settings {
 /** True for an unknown key, and for one that only matches a catch-all row such as `metricsProvider.*`. */
 export function isIgnoredSetting(entry: ConfigEntry | null): boolean {
   return entry === null || (entry.type === 'pattern' && entry.status === 'no effect')
+}
+
+/**
+ * Whether this is the empty value that a template leaves for an unset variable, in a switch or a strict number. It stays an error where
+ * the parser refuses every invalid value, as for a port or a retention.
+ */
+function countsAsUnset({ type, isField, isStrict }: ConfigEntry, text: string): boolean {
+  if (text !== '') return false
+  const isParserLenient = !isField || type === 'ratio'
+  return isParserLenient && (type === 'boolean' || isStrict)
 }
 
 /** Other properties belong to the runtime, the launch scripts or other programs. */

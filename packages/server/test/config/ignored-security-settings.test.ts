@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { configEntries } from '../../src/config/config-table.ts'
-import { catchConfigError, linesAt, load } from './config-fixtures.ts'
+import { configEntries, configEntryByKey } from '../../src/config/config-table.ts'
+import { catchConfigError, type LoadedConfig, linesAt, load } from './config-fixtures.ts'
 
 const PLAIN = 'dataDir=/d\nclientPort=2181\n'
 const TLS = `${PLAIN}secureClientPort=2281\nssl.keyStore.location=/key.pem\n`
@@ -34,7 +34,7 @@ test.each([
   ['PLAIN', 'history.diskShare=70%', 'would count as 0.2: write a fraction'],
   ['PLAIN', 'autopurge.setAsideRetainDays=90d', 'must be a whole number'],
   ['PLAIN', 'waitForRestore=true', 'write awaitRestore'],
-  ['PLAIN', '-Dzookeeper.awaitRestore=', 'would count as false'],
+  ['PLAIN', '-Dzookeeper.awaitRestore=maybe', 'would count as false'],
   ['ENSEMBLE', 'quorum.password=x', 'write quorum.auth.password'],
   ['ENSEMBLE', 'quorum.auth.password=', 'quorum.auth.password is empty'],
   ['TLS', '-Dssl.trustStore.location=/ca.pem', 'write -Dzookeeper.ssl.trustStore.location'],
@@ -268,7 +268,7 @@ test.each(configEntries.filter(({ isStrict }) => isStrict))('no slip in $key wea
   const value = STRICT_VALUES[key] ?? 'true'
   const intended = loadWith(`${key}=${value}`).report.values.get(key)?.value
   expect(intended).toEqual(expect.any(String))
-  const words = type === 'boolean' ? ['yes', 'on', '1', 'TRUE', 'ture', 'maybe', ''] : []
+  const words = type === 'boolean' ? ['yes', 'on', '1', 'TRUE', 'ture', 'maybe'] : []
   const values = [...words, `"${value}"`, `${value};`, `${value} # for now`, `${value} ; for now`, '$VALUE']
   const keys = [key.toUpperCase(), key.toLowerCase(), key.slice(0, -1), `${key}s`, `zookeeper.${key}`, key.replace('.', '_')]
   for (const line of [...values.map((each) => `${key}=${each}`), ...keys.map((each) => `${each}=${value}`)]) {
@@ -278,6 +278,42 @@ test.each(configEntries.filter(({ isStrict }) => isStrict))('no slip in $key wea
     )
     if (outcome !== intended) expect(outcome, line).toMatch(RegExp(`ConfigError.*${key}`, 's'))
   }
+})
+
+const SWITCHES = configEntries.filter(({ type, isField }) => type === 'boolean' && !isField).map(({ key }) => key)
+
+test.each([...SWITCHES, 'history.diskShare', 'tracing.pathDepth'])(
+  'an empty %s counts as not set, in a line or a flag',
+  (key) => {
+    const { property, defaultText } = configEntryByKey(key) ?? {}
+    const base =
+      'secureClientPort=2281 ssl.keyStore.location=/k tracing.endpoint=http://collector:4318 -Djava.net.preferIPv4Stack=true'
+    const settingsOf = ({ config }: LoadedConfig) => ({ ...config, configText: '', fileProperties: null, systemProperties: null })
+    const unset = start('ENSEMBLE', base)
+    for (const empty of property ? [`${key}=`, `-D${property}=`] : [`${key}=`]) {
+      const loaded = start('ENSEMBLE', `${base} ${empty}`)
+      expect(settingsOf(loaded)).toEqual(settingsOf(unset))
+      const added = linesAt(loaded.log, 'warn').filter((line) => !linesAt(unset.log, 'warn').includes(line))
+      expect(added).toEqual(defaultText === 'true' ? [expect.stringContaining('the default is true')] : [])
+    }
+  },
+)
+
+test('an empty line does not override a flag', () => {
+  expect(start('PLAIN', 'awaitRestore= -Dzookeeper.awaitRestore=true').config.awaitsRestore).toBe(true)
+})
+
+test.each([
+  'quorum.auth.password',
+  'clientPort',
+  'secureClientPort',
+  'history.retain',
+  'autopurge.setAsideRetainDays',
+  'history.journal',
+  'archive',
+  'sslQuorum',
+])('an empty %s stops the start', (key) => {
+  expect(catchConfigError(() => start('ENSEMBLE', `${key}=`)).cause).toContain(key)
 })
 
 test('a TLS port without any key store stays closed beside a plain port, with a warning', () => {

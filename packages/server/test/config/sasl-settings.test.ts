@@ -46,7 +46,8 @@ test.each([
       () => load(`${WITH_LOGINS}${key}=${text}  # from the vault of s3crets`, { files }),
       () => load(WITH_LOGINS, { files, properties: { [`zookeeper.${key}`]: text } }),
     ]
-    for (const start of starts) expect(catchConfigError(start).cause).toMatch(RegExp(`^(?!.*s3cret)${key} is a placeholder`, 'is'))
+    for (const start of starts)
+      expect(catchConfigError(start).cause).toMatch(RegExp(`^(?!.*s3cret)${key} is a placeholder`, 'is'))
   }
 })
 
@@ -64,10 +65,13 @@ test.each([
   expect(load(MEMBER + lines, { files }).config.myId).toBe(1)
 })
 
-test.each(['a$b{c}%d', '$2a$10$abc', 'dGhl+/8=', '"abc"', 'a<b>c', '#x7Tq', 'nullify', 'none of these'])('%s is a password', (text) => {
-  const { config } = load(WITH_LOGINS + PASSWORD_KEYS.map((key) => `${key}=${text}`).join('\n'), { files })
-  expect([config.sasl.quorum?.password, config.consolePassword, config.sasl.superPassword]).toEqual([text, text, text])
-})
+test.each(['a$b{c}%d', '$2a$10$abc', 'dGhl+/8=', '"abc"', 'a<b>c', '#x7Tq', 'nullify', 'none of these'])(
+  '%s is a password',
+  (text) => {
+    const { config } = load(WITH_LOGINS + PASSWORD_KEYS.map((key) => `${key}=${text}`).join('\n'), { files })
+    expect([config.sasl.quorum?.password, config.consolePassword, config.sasl.superPassword]).toEqual([text, text, text])
+  },
+)
 
 test.each([
   ['s3cret  # s3cret of all', 'the text from # on is a part of the value'],
