@@ -5,7 +5,14 @@ import { existsSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { parseEnv } from 'node:util'
 import { addressText, messageOf, shownText } from '@tskeeper/protocol/basics'
-import { isFitForNewMember, isPlaceholder, formatProperty, isIpv6Wildcard, redactFlagName, shownLine } from '@tskeeper/server/internal/config/index'
+import {
+  formatProperty,
+  isFitForNewMember,
+  isIpv6Wildcard,
+  isPlaceholder,
+  redactFlagName,
+  shownLine,
+} from '@tskeeper/server/internal/config/index'
 import { generateDigest, isArchive, isKnownHash, type Member, parseMembershipText } from '@tskeeper/server/internal/tools'
 import { readText, SHELL_COMMENTS } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'

@@ -62,7 +62,11 @@ export async function environmentErrors(config: ServerConfig, logger: Logger): P
   const runtime = nodeRuntime()
   return {
     sasl: await errorsOf([() => checkSasl(config, runtime, logger)]),
-    directories: await errorsOf([() => checkDataLocation(config, runtime.disk), () => checkDirectories(config, runtime), () => checkMemberPassword(config, runtime.disk, logger)]),
+    directories: await errorsOf([
+      () => checkDataLocation(config, runtime.disk),
+      () => checkDirectories(config, runtime),
+      () => checkMemberPassword(config, runtime.disk, logger),
+    ]),
     ports: await errorsOf([() => checkPorts(config)]),
   }
 }
