@@ -17,7 +17,14 @@ export { expectingErrors, withCallerFrames } from './caller-stack.ts'
 export { pinAdvice, untilPinned } from './calls/pin-refusals.ts'
 export { withoutFrames } from './errors.ts'
 export type { Grant, HeldJob } from './recipe-hooks.ts'
-export { type FoundNode, hooksOf, THROWS_IF_TOO_LARGE_OPTION, WITHOUT_PINS_OPTION, type WriteGuard } from './recipe-hooks.ts'
+export {
+  type FoundNode,
+  hooksOf,
+  REFUSED_PIN_OPTION,
+  THROWS_IF_TOO_LARGE_OPTION,
+  WITHOUT_PINS_OPTION,
+  type WriteGuard,
+} from './recipe-hooks.ts'
 export { copyForTestSnapshot, withJson } from './to-json.ts'
 export { loggerOf, warnOfIncident } from './warning-logger.ts'
 export { rules, type WarningTarget, warn }

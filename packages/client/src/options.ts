@@ -93,7 +93,7 @@ export interface ClientOptions {
   readonly retryWrites?: boolean
   /**
    * Without a logger, the client reports errors, mistakes of the program, an expired session, lost claims, invalid configurations and
-   * the refused pins of recipes as warnings of the platform (on Node, of `process`), and drops all other messages. Of each of the last four it reports at
+   * refused pins as warnings of the platform (on Node, of `process`), and drops all other messages. Of each of the last four it reports at
    * most five a minute. `silentLogger` drops all messages. If the logger throws, the client passes the entry again with its fields as text.
    */
   readonly logger?: Logger

@@ -40,8 +40,14 @@ export interface DeletionListener {
   onClose(): void
 }
 
-/** The client option of `zkCli.sh`, which like Apache's shell must add no child that other libraries would list. A symbol is not public. */
-export const WITHOUT_PINS_OPTION: unique symbol = Symbol('without pins')
+/**
+ * The client option of `zkCli.sh`, which like Apache's shell must add no child that other libraries would list. It is also the option of a
+ * `setAcl` of a node that the user has not named. A symbol is not public. It is registered for the same reason as `RECIPE_HOOKS_KEY`.
+ */
+export const WITHOUT_PINS_OPTION: unique symbol = Symbol.for('tskeeper.client.withoutPins')
+
+/** The option of `setAcl` by which a command, in place of the logger, gets the warning about a refused pin. Its function must not throw. */
+export const REFUSED_PIN_OPTION: unique symbol = Symbol('refused pin')
 
 /**
  * The option of `observe` and `observeTree` for the recipes' views, which need the error of a reply above `maxReplyBytes` as their

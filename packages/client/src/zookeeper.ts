@@ -8,6 +8,7 @@ import { commitDeletingPinChildren, deleteIncludingPinChild } from './calls/cont
 import { addCreatedParentsToError, attemptCreate, prepareCreateRequest } from './calls/create.ts'
 import { deleteSubtree } from './calls/delete-tree.ts'
 import { PersistentWatches, removeAllWatches } from './calls/persistent-watches.ts'
+import { setAclOperation } from './calls/pinning-set-acl.ts'
 import { pinningSetData } from './calls/pinning-writes.ts'
 import { ProtectedCreate } from './calls/protected-create.ts'
 import { overwriteGuard, setOrCreate } from './calls/put.ts'
@@ -41,7 +42,7 @@ import {
   sync,
   whoAmI,
 } from './operations/read-operations.ts'
-import { reconfig, setAcl } from './operations/write-operations.ts'
+import { reconfig } from './operations/write-operations.ts'
 import type {
   AuthCredentials,
   ChildrenOptions,
@@ -415,9 +416,19 @@ export class ZooKeeper implements AsyncDisposable {
     return this.#requester.read(getTtlMs, path, options)
   }
 
-  /** Replaces a node's access control list; `version` is compared with the Stat's `aversion`. */
+  /**
+   * Replaces a node's access control list; `version` is compared with the Stat's `aversion`.
+   *
+   * If the node is a container, the call first pins it, so that the servers do not delete the list with the container's last child. If the
+   * pin is refused, the list is still set, and the client logs a warning. A list that gives everybody all permissions needs no pin. For any
+   * other list, the call reads the node's kind first, and later calls wait for that. Apache's servers do not report the kind, and get no pin.
+   */
   setAcl(path: string, acl: readonly Acl[], options: VersionOptions = {}): Promise<Stat> {
-    return this.#requester.write(setAcl, path, options, () => ({ acl: aclOrDefault(path, acl), version: options.version ?? -1 }))
+    const operation = setAclOperation(this.#session.settings, acl, options)
+    return this.#requester.write(operation, path, options, () => ({
+      acl: aclOrDefault(path, acl),
+      version: options.version ?? -1,
+    }))
   }
 
   /** Begins a transaction. */

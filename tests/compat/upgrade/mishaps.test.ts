@@ -7,6 +7,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Acl, OPEN_ACL, Perm, silentLogger, type ZooKeeper } from '@tskeeper/client'
 import { expect, onTestFinished, test } from 'vitest'
+import { WITHOUT_PIN } from '../../../packages/cli/src/subtree/pin-options.ts'
 import { SUPER_DIGEST, SUPER_IDENTITY } from '../../support/process-ensemble.ts'
 import { removeServerDirectory, startServer } from '../../support/server-process.ts'
 import { TcpProxy } from '../../support/tcp-proxy.ts'
@@ -88,7 +89,7 @@ class Deployment {
 
   async setAcls(acl: readonly Acl[], path: string = this.root): Promise<void> {
     const children = await this.operator
-      .setAcl(path, acl)
+      .setAcl(path, acl, WITHOUT_PIN)
       .then(() => this.operator.children(path))
       .catch(ignoring('NO_NODE'))
     for (const child of children ?? []) await this.setAcls(acl, `${path}/${child}`)

@@ -37,7 +37,7 @@ test('setAcl -R changes nothing if the top node has another version, and otherwi
 
 test('set pins a container that gets its first value, and fails if the pin is refused', async () => {
   expect(await errorOf('create -c /a', 'set /a value', 'stat /a/_tskeeper_pin')).toBe('')
-  expect(await errorOf('create -c /a', 'setAcl /a world:anyone:rw', 'set /a value')).toMatch(
+  expect(await errorOf('create -c /a "" world:anyone:rw', 'set /a value')).toMatch(
     /^Insufficient permission : \/a\/_tskeeper_pin\n.*the write was carried out.*allow this client to create children.*\n$/,
   )
 })

@@ -175,6 +175,30 @@ test('import -f does not erase data for a line that may have its value in an unk
   expect(await stage.ask('get /n')).toBe('kept\n')
 })
 
+test('setAcl pins only the container that it names, and warns if the pin is refused', async () => {
+  await using server = await ServerFixture.start()
+  const containers = ['/one', '/tree', '/tree/below', '/open', '/source']
+  await using stage = await shellOf(server, [
+    ...containers.map((path) => `create -c ${path}`),
+    'create -c /full x world:anyone:ra',
+    'create -c /source/below x world:anyone:ra',
+    'setAcl /one world:anyone:ra',
+    'setAcl -R /tree world:anyone:ra',
+    'setAcl -R /open world:anyone:cdrwa',
+    'cp -r -c /source /copy',
+  ])
+  const client = await server.connect()
+  const pinned: string[] = []
+  for (const path of [...containers, '/source/below', '/copy', '/copy/below'])
+    if ((await client.exists(`${path}/_tskeeper_pin`)) !== null) pinned.push(path)
+  expect(pinned).toEqual(['/one', '/tree'])
+  for (const flags of ['', '-R']) {
+    const err = expect.stringMatching(/^Warning: \/full is a container, and the servers refuse its pin \(NO_AUTH\).*\n$/)
+    expect(await stage.enter(`setAcl ${flags} /full world:anyone:rwa`)).toEqual({ out: '', err, exitCode: 0 })
+  }
+  expect(await client.exists('/full')).toMatchObject({ aversion: 2 })
+})
+
 test('the shell lists no pin and deletes it with its node, but copies it', async () => {
   await using server = await ServerFixture.start()
   await using stage = await shellOf(server)

@@ -1,6 +1,7 @@
 // Tests edits in the web console over HTTP: who may make them, and that they take the same path as a client's writes.
 
 import { join } from 'node:path'
+import { Perm } from '@tskeeper/protocol'
 import type { CreateNodeReply, DeletionReply, NodeReply, VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import { expect, test } from 'vitest'
 import { runCommand } from '../../../packages/cli/src/run-command.ts'
@@ -78,6 +79,32 @@ test('a container gets its first value together with a pin, or not at all', asyn
     { version: 1, numChildren: 0 },
     { version: 0, numChildren: 0 },
   ])
+})
+
+test('a container is pinned before it gets a restricting ACL, and a refused pin is a warning', async () => {
+  await using server = await startWithOps()
+  const visitor = await signInAsOps(server.consoleUrl)
+  const client = await server.connect()
+  const setAcl = async (path: string, permissions: string, version = -1): Promise<[number, unknown]> => {
+    const acl = [{ scheme: 'world', id: 'anyone', permissions, password: null }]
+    const { status, text } = await visitor.post('set-acl', { path, acl, version })
+    return [status, JSON.parse(text).warning]
+  }
+  const paths = ['/closed', '/open', '/stale', '/foreign', '/full']
+  for (const path of paths) await client.createContainer(path)
+  await client.setAcl('/foreign', [{ perms: Perm.read | Perm.create, scheme: 'world', id: 'anyone' }])
+  await client.setAcl('/full', [{ perms: Perm.read | Perm.admin, scheme: 'world', id: 'anyone' }])
+  expect(await setAcl('/closed', 'r')).toEqual([200, undefined])
+  expect(await setAcl('/open', 'cdrwa')).toEqual([200, undefined])
+  expect(await setAcl('/stale', 'r', 7)).toEqual([409, undefined])
+  expect(await setAcl('/foreign', 'r')).toEqual([403, undefined])
+  expect(await setAcl('/full', 'r')).toEqual([
+    200,
+    expect.stringContaining('/full is a container, and the servers refuse its pin'),
+  ])
+  const stats = await Promise.all(paths.map((path) => client.exists(path)))
+  expect(stats.map((stat) => stat?.numChildren)).toEqual([1, 0, 0, 0, 0])
+  expect(stats.map((stat) => stat?.aversion)).toEqual([1, 1, 0, 1, 2])
 })
 
 test('a node that another client has changed meanwhile is not overwritten or deleted', async () => {

@@ -14,6 +14,7 @@ import {
   type Timers,
   ZooKeeper,
 } from '@tskeeper/client'
+import { WITHOUT_PIN } from '../../../packages/cli/src/subtree/pin-options.ts'
 import { simulatedMemoryMeter } from '../../../packages/simulator/src/run/ensemble.ts'
 import { Machine } from '../../../packages/simulator/src/world/machine.ts'
 import { machineClientRuntime } from '../../../packages/simulator/src/world/machine-client-runtime.ts'
@@ -126,7 +127,7 @@ export class RecipeFixture {
 
   async allowWrites(isAllowed: boolean): Promise<void> {
     const acl = isAllowed ? OPEN_ACL : [...READ_ACL, { scheme: 'ip', id: this.operatorAddress, perms: Perm.all }]
-    await Promise.all((await this.nodes()).map(([path]) => this.operator.setAcl(path, acl).catch(unlessGone)))
+    await Promise.all((await this.nodes()).map(([path]) => this.operator.setAcl(path, acl, WITHOUT_PIN).catch(unlessGone)))
   }
 
   /** Sets a hard quota. -1 means no limit. */

@@ -23,6 +23,7 @@ import { type BatchItem, batchesOf, batchItemsOf, type ChangePlan, type PlanStep
 import { mayFitQuotaAfterFreeing } from './dry-run.ts'
 import { nodeIdentityCheck, supportsNodeIdentityChecks } from './node-identity-check.ts'
 import { OpenAclPreserver } from './open-acl-preserver.ts'
+import { WITHOUT_PIN, withPin } from './pin-options.ts'
 import { counterRaiseOps, verifyCountersRaised } from './sequence-counters.ts'
 import { interruptedError, type SubtreeChangeContext } from './signal-interruption.ts'
 import { ACL_RESTORE_TIMEOUT_MS, TemporaryAclGrants } from './temporary-acl-grants.ts'
@@ -357,7 +358,8 @@ class PlanExecution {
       return this.onConflict(step, changedError(path))
     this.stopIfInterrupted()
     try {
-      await client.setAcl(path, acl, { ...operation, version: seen?.aversion ?? step.version ?? -1 })
+      const pinning = step.isNamed === true ? withPin(this.context) : WITHOUT_PIN
+      await client.setAcl(path, acl, { ...operation, ...pinning, version: seen?.aversion ?? step.version ?? -1 })
       this.done.set(path, client.lastZxid)
       if (this.done.size % 1000 === 0) this.showProgress()
     } catch (error) {

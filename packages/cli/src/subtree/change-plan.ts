@@ -20,7 +20,8 @@ export type PlanStep = { readonly path: string; readonly seen?: Stat } & (
       readonly kind?: CreateModeOptions
     }
   | { readonly type: 'set'; readonly data: Uint8Array | null; readonly acl: readonly Acl[] | null; readonly oldLength: number }
-  | { readonly type: 'set-acl'; readonly acl: readonly Acl[]; readonly version?: number }
+  /** With `isNamed`, the user has named this node, so a container is pinned first. */
+  | { readonly type: 'set-acl'; readonly acl: readonly Acl[]; readonly version?: number; readonly isNamed?: boolean }
   /** With `cversion`, the node is deleted only if it has that cversion after the planned deletions of its children. */
   | { readonly type: 'delete'; readonly cversion?: number }
 )

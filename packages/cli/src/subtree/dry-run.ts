@@ -7,11 +7,9 @@ import {
   type ZooKeeper,
   type ZooKeeperError,
 } from '@tskeeper/client'
-import type { Acl } from '@tskeeper/protocol'
+import { type Acl, UNUSED_VERSION } from '@tskeeper/protocol'
 import { BATCH_BYTES_MAX, type BatchItem } from './change-plan.ts'
-
-/** An ACL version that no node has in practice. */
-const UNUSED_VERSION = 0x7fffffff
+import { WITHOUT_PIN } from './pin-options.ts'
 
 /** Dry-runs the operations in a transaction that always fails. Returns the error of the first refused operation, or null. */
 export async function dryRun(client: ZooKeeper, operations: readonly TransactionOperation[]): Promise<TransactionError | null> {
@@ -57,7 +55,7 @@ function growthOf(unit: BatchItem): number {
 /** Dry-runs `setAcl`. Servers check the ACL and the permission before the version. */
 export async function dryRunSetAcl(client: ZooKeeper, path: string, acl: readonly Acl[]): Promise<ZooKeeperError | null> {
   try {
-    await client.setAcl(path, acl, { version: UNUSED_VERSION })
+    await client.setAcl(path, acl, { ...WITHOUT_PIN, version: UNUSED_VERSION })
   } catch (error) {
     if (!isZooKeeperError(error) || error.category !== 'server') throw error
     if (error.code !== 'BAD_VERSION') return error

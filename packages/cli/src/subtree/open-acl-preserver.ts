@@ -15,6 +15,7 @@ import {
 } from '@tskeeper/protocol'
 import { BATCH_BYTES_MAX, type ChangePlan, type PlanStep } from './change-plan.ts'
 import { dryRun, dryRunSetAcl } from './dry-run.ts'
+import { WITHOUT_PIN } from './pin-options.ts'
 import { truncatedPathList } from './subtree-diff.ts'
 import type { TemporaryAclGrants } from './temporary-acl-grants.ts'
 import { forEachConcurrently, ignoreErrorCodes } from './tree-walk.ts'
@@ -84,7 +85,9 @@ export class OpenAclPreserver {
         // Skip nodes that another client has recreated or given an ACL. Removing our temporary entry accounts for one ACL version.
         const version = Number(this.inherited.has(path) && this.parents.has(path))
         if (stat.czxid <= (created.get(path) ?? 0n) && stat.aversion <= version)
-          await client.setAcl(path, OPEN_ACL, { ...operation, version: stat.aversion }).catch(ignoreErrorCodes('BAD_VERSION'))
+          await client
+            .setAcl(path, OPEN_ACL, { ...operation, ...WITHOUT_PIN, version: stat.aversion })
+            .catch(ignoreErrorCodes('BAD_VERSION'))
       }
     }
     await forEachConcurrently(new Set(this.groups.values()), async (group) => {

@@ -6,6 +6,7 @@ import { isZooKeeperError, type OperationOptions, type Stat, type ZooKeeper } fr
 import { grantsRead, hasNewReaders } from '@tskeeper/history/acl-comparison'
 import { type Acl, Perm, TEMPORARY_ENTRY, withoutTemporaryEntries } from '@tskeeper/protocol'
 import { dryRunSetAcl } from './dry-run.ts'
+import { WITHOUT_PIN } from './pin-options.ts'
 import { forEachConcurrently, ignoreErrorCodes } from './tree-walk.ts'
 
 const NEEDED = Perm.create | Perm.delete | Perm.write | Perm.admin
@@ -68,10 +69,12 @@ export class TemporaryAclGrants {
     const wanted = newAcl ?? before
     this.open.set(path, { wanted, before, stat: { ...stat, aversion: stat.aversion + 1 } })
     const acl = [...(hasNewReaders(before, wanted) ? withoutNewReaders(before, wanted) : wanted), ...this.entries]
-    const after = await client.setAcl(path, acl, { ...operation, version: stat.aversion }).catch((error: unknown) => {
-      if (isZooKeeperError(error) && !error.mayHaveBeenApplied) this.forget(path)
-      return ignoreErrorCodes('BAD_VERSION', 'NO_NODE')(error)
-    })
+    const after = await client
+      .setAcl(path, acl, { ...operation, ...WITHOUT_PIN, version: stat.aversion })
+      .catch((error: unknown) => {
+        if (isZooKeeperError(error) && !error.mayHaveBeenApplied) this.forget(path)
+        return ignoreErrorCodes('BAD_VERSION', 'NO_NODE')(error)
+      })
     return after?.czxid === stat.czxid
   }
 
@@ -90,7 +93,7 @@ export class TemporaryAclGrants {
       const last = isOwn ? (isNew === false ? before : wanted) : withoutTemporaryEntries(acl)
       if (acl.some(({ perms }) => (perms & TEMPORARY_ENTRY) !== 0) && last !== undefined) {
         if (isNew === null && before !== undefined && hasNewReaders(before, wanted)) return
-        await this.client.setAcl(path, last, { ...operation, version: stat.aversion })
+        await this.client.setAcl(path, last, { ...operation, ...WITHOUT_PIN, version: stat.aversion })
       }
       this.forget(path)
     }

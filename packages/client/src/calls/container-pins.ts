@@ -1,4 +1,4 @@
-// A pin is a persistent child that the client or a recipe adds to a container that holds a value, so that servers do not delete the value with
+// A pin is a persistent child that the client or a recipe adds to a container that holds a value or an ACL, so that servers do not delete it with
 // the container's last child. The program did not create the pin, so the client leaves it out of lists and deletes it together
 // with its parent. That takes a second attempt, which must not undo a write that the program has sent to the same node meanwhile.
 

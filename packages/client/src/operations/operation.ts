@@ -33,6 +33,11 @@ export interface Operation<Body, Result> {
   decode(input: ByteReader, request: RequestContent<Body>): Result
   /** The node's Stat in a result, for `Connection.lastRead`. */
   statOf?(result: Result): Stat | null
+  /**
+   * Makes the requests that must precede this write, each time that it is about to be sent: see `WriteGuards`. `send` rejects once the
+   * write has settled or the connection is lost. If the promise rejects while the connection is open, the write fails unsent.
+   */
+  prepare?(send: PreparingSender, request: RequestContent<Body>): Promise<void>
   /** Emulates this operation with those of ZooKeeper 3.4, for servers that do not support it. */
   substitute?(session: SessionRequestSender, request: RequestContent<Body>): Promise<Result>
 }
@@ -41,3 +46,10 @@ export interface Operation<Body, Result> {
 export interface SessionRequestSender {
   request<Body, Result>(operation: Operation<Body, Result>, path: string | null, serverPath: string, body: Body): Promise<Result>
 }
+
+/** Sends a request ahead of the calls that are held back. */
+export type PreparingSender = <Body, Result>(
+  operation: Operation<Body, Result>,
+  node: { readonly path: string; readonly serverPath: string },
+  body: Body,
+) => Promise<Result>

@@ -4,12 +4,14 @@
 //
 // Even the first attempt waits for the read instead of pipelining it. If both replies were lost, the client could not tell whether a node
 // newer than its last zxid is the intended one or a successor.
+//
+// An operation with `prepare` is held back in the same way, until its own requests are done.
 
 import { Op } from '@tskeeper/protocol'
 import type { Connection } from '../connection/connection.ts'
 import { type AnyRequest, Request, RequestStatus, type WriteGuardWithServerPath } from '../connection/request.ts'
-import type { ZooKeeperError } from '../errors.ts'
-import type { Operation } from '../operations/operation.ts'
+import { ZooKeeperError } from '../errors.ts'
+import type { Operation, PreparingSender } from '../operations/operation.ts'
 import { describeNode, exists, getEphemerals, sync } from '../operations/read-operations.ts'
 import type { FoundNode } from '../recipe-hooks.ts'
 import { writeOpsOf } from './write-tracker.ts'
@@ -44,20 +46,51 @@ export class WriteGuards {
 
   /** Returns whether the request may be sent now, and starts its check if it needs one. */
   admit(request: AnyRequest): boolean {
-    const { guard } = request
-    const isDue = guard !== null && request.passedGuards !== this
+    const { guard, operation } = request
+    const isDue = (guard !== null || operation.prepare !== undefined) && request.passedGuards !== this
     if (this.#pendingCount === 0) {
       if (!isDue) return true
       this.#changing = new Set()
     }
     // Batch guard checks into one round trip, but never send a check ahead of an earlier request that may change its result.
-    const { operation } = request
-    if (isDue && this.#mayChange(guard.serverPath)) this.#changing = null
+    if (isDue && this.#mayChange((guard ?? request).serverPath)) this.#changing = null
     if (this.#changing === null || !operation.isWrite) return false
     for (const { op, serverPath } of writeOpsOf(operation.op, request.serverPath, request.body))
       if (op !== Op.setData && op !== Op.check) this.#changing.add(serverPath)
-    if (isDue) this.#check(request, guard)
+    if (!isDue) return false
+    this.#pendingCount += 1
+    this.pass(request)
+    if (guard === null) void this.#prepare(request)
+    else this.#check(request, guard)
     return false
+  }
+
+  async #prepare(request: AnyRequest): Promise<void> {
+    const connection = this.#connection
+    const send: PreparingSender = (operation, { path, serverPath }, body) =>
+      new Promise((resolve, reject) => {
+        if (connection.isOpen && request.status !== RequestStatus.settled)
+          connection.send(new Request(operation, path, serverPath, body, null, resolve, reject) as unknown as AnyRequest)
+        else reject(new ZooKeeperError('ABORTED', `${request.subject}: the call or its connection has ended`))
+      })
+    try {
+      await request.operation.prepare?.(send, request)
+    } catch (error) {
+      this.#refuse(request, error as ZooKeeperError)
+    }
+    this.#endCheck()
+  }
+
+  /** Fails the write only while the connection is open. Otherwise it stays queued, and is checked again on the next connection. */
+  #refuse(request: AnyRequest, error: ZooKeeperError): void {
+    if (this.#connection.isOpen && request.status !== RequestStatus.settled) request.fail(error)
+  }
+
+  #endCheck(): void {
+    // Close the batch of checks, because a batch that kept growing would delay its first write forever.
+    this.#changing = null
+    this.#pendingCount -= 1
+    if (this.#pendingCount === 0 && this.#connection.isOpen) this.#onChecked()
   }
 
   #mayChange(serverPath: string): boolean {
@@ -70,20 +103,12 @@ export class WriteGuards {
     const connection = this.#connection
     const read = <T>(operation: Operation<undefined, T>, done: (result: T) => void, failed: typeof refuse): void =>
       connection.send(new Request(operation, path, serverPath, undefined, null, done, failed) as unknown as AnyRequest)
-    // Fail the write only while the connection is open. Otherwise it stays queued, and is checked again on the next connection.
-    const refuse = (error: ZooKeeperError): void => {
-      if (connection.isOpen && request.status !== RequestStatus.settled) request.fail(error)
-    }
+    const refuse = (error: ZooKeeperError): void => this.#refuse(request, error)
     const finish = (error: ZooKeeperError | null): void => {
       if (error !== null) refuse(error)
-      // Close the batch of checks, because a batch that kept growing would delay its first write forever.
-      this.#changing = null
-      this.#pendingCount -= 1
-      if (this.#pendingCount === 0 && connection.isOpen) this.#onChecked()
+      this.#endCheck()
     }
     const judge = (found: FoundNode): void => finish(request.status === RequestStatus.settled ? null : guard.refusal(found))
-    this.#pendingCount += 1
-    this.pass(request)
     // Sync before reading the node, because the connected server may lag.
     read(sync, () => undefined, refuse)
     if (guard.descriptionRefusal !== undefined) {

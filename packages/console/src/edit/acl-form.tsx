@@ -1,4 +1,4 @@
-import type { AclEntryRequest, AclEntryView, NodeReply, SetAclRequest } from '@tskeeper/server/internal/admin/console/api'
+import type { AclEntryRequest, AclEntryView, NodeReply, SetAclReply, SetAclRequest } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useRef, useState } from 'preact/hooks'
 import { useMutation } from '../api/use-mutation.ts'
@@ -37,7 +37,8 @@ export function AclForm({ path, acl, version, czxid, onChanged, onClose }: AclFo
     setEntries(wanted)
     setTyped(NO_CREDENTIALS)
   }
-  const { isSending, problem, send, forget } = useMutation<unknown>(onChanged)
+  const { isSending, problem, send, forget } = useMutation<SetAclReply>(onChanged)
+  const [warning, setWarning] = useState<string | null>(null)
   const reload = (): void => {
     setEntries(current)
     setSeen({ version, czxid })
@@ -49,12 +50,26 @@ export function AclForm({ path, acl, version, czxid, onChanged, onClose }: AclFo
     if (isTyping && userForm.current?.reportValidity() !== true) return
     const request: SetAclRequest = { path, acl: wanted, ...seen }
     const isApplied = (node: NodeReply | null): boolean => node?.stat.aversion === seen.version + 1 && aclText(node.acl) === aclText(wanted)
-    const done = (): void => {
+    const done = (reply: SetAclReply): void => {
       onChanged()
-      onClose()
+      if (reply.warning === undefined) onClose()
+      else setWarning(reply.warning)
     }
     send('set-acl', request, done, { path, isApplied, reply: {} })
   }
+  if (warning !== null)
+    return (
+      <>
+        <p class="problem-box" role="alert">
+          <EscapedText text={warning} />
+        </p>
+        <footer>
+          <button type="button" onClick={onClose}>
+            Close
+          </button>
+        </footer>
+      </>
+    )
   return (
     <>
       <form id="acl" onSubmit={save}>

@@ -150,6 +150,8 @@ export const Opcode = {
   exists: 3,
   getData: 4,
   setData: 5,
+  getAcl: 6,
+  setAcl: 7,
   multi: 14,
   create2: 15,
   getChildren: 8,

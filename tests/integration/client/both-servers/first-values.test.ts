@@ -4,6 +4,7 @@ import { type ClientOptions, CREATOR_ALL_ACL, connect, Perm, retries, type ZooKe
 import { Barrier, Configuration, textCodec } from '@tskeeper/recipes'
 import { startEnsemble } from '@tskeeper/testing'
 import { expect, test } from 'vitest'
+import { WITHOUT_PIN } from '../../../../packages/cli/src/subtree/pin-options.ts'
 import { Opcode, until, World } from '../../../../packages/recipes/test/support/world.ts'
 
 const SWEEPING = { 'znode.container.checkIntervalMs': 1, enforceQuota: true }
@@ -184,7 +185,7 @@ test.each(['set', 'a retried set', 'put', 'a transaction'])(
     await using stage = await World.start(SWEEPING)
     const zk = await stage.client()
     for (const path of ['/closed', '/full']) await directory(zk, path)
-    await zk.setAcl('/closed', world(Perm.all & ~Perm.create))
+    await zk.setAcl('/closed', world(Perm.all & ~Perm.create), WITHOUT_PIN)
     await zk.create('/zookeeper/quota/full/zookeeper_limits', 'count=-1,bytes=-1=;byteHardLimit=-1;countHardLimit=2', {
       withParents: true,
     })
@@ -219,7 +220,7 @@ test('a recipe rejects if the pin of a known container is refused, unless the pi
   const zk = await stage.client()
   for (const path of ['/bare', '/pinned']) await directory(zk, path)
   await zk.create(`/pinned/${PIN}`)
-  for (const path of ['/bare', '/pinned']) await zk.setAcl(path, world(Perm.all & ~Perm.create))
+  for (const path of ['/bare', '/pinned']) await zk.setAcl(path, world(Perm.all & ~Perm.create), WITHOUT_PIN)
   const message = expect.stringMatching(/the gate is shut, but without this pin.*allow this client to create children/)
   await expect(new Barrier(zk, '/bare').shut()).rejects.toMatchObject({ code: 'NO_AUTH', mayHaveBeenApplied: true, message })
   const publish = (path: string) => new Configuration(zk, path, textCodec).publish('value')

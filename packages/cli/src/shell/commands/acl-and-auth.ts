@@ -3,6 +3,7 @@
 import { isZooKeeperError } from '@tskeeper/client'
 import { untrustedTextFormatter } from '../../command/environment.ts'
 import { refuseInvalidUtf8 } from '../../command/shell-error.ts'
+import { withPin } from '../../subtree/pin-options.ts'
 import { aclLines } from '../../text/acl-text.ts'
 import { aclJson, statJson } from '../../text/json-values.ts'
 import { statLines } from '../../text/stat-text.ts'
@@ -72,11 +73,11 @@ async function setAcl(call: CommandInvocation, context: CommandContext): Promise
   const acl = readAclArgument(call.words[1] ?? '', context, 'Acl is not valid : null')
   const version = call.int('v') ?? -1
   if (!call.has('R')) {
-    const stat = await context.client.setAcl(path, acl, { ...context.operation, version })
+    const stat = await context.client.setAcl(path, acl, { ...context.operation, ...withPin(context), version })
     return { out: call.has('s') ? statLines(stat) : [], json: { path, stat: statJson(stat) } }
   }
   const changed = await applyRecursiveChange(path, context, 'changed the ACLs of', (paths) => ({
-    steps: paths.map((each) => ({ type: 'set-acl', path: each, acl, version })),
+    steps: paths.map((each) => ({ type: 'set-acl', path: each, acl, version, isNamed: each === path })),
     nextStep: `run it again${call.has('v') ? ' without -v' : ''}. That needs the permissions read and admin in the new ACL, too`,
   }))
   return { json: { path, changed } }

@@ -9,7 +9,7 @@
 
 import { isZooKeeperError, type Stat, type ZooKeeper } from '@tskeeper/client'
 import type { UnknownOptionHints } from '../../argument-rules.ts'
-import { layouts } from '../../client-internals.ts'
+import { checks, layouts } from '../../client-internals.ts'
 import { rootClientOf } from '../../nodes/directory.ts'
 import { retryAcrossSessions, retryInSession } from '../../session/retry.ts'
 
@@ -66,7 +66,8 @@ export function countJobAttempt(zk: ZooKeeper, path: string, stat: Stat, isCount
 
 async function rewriteAcl(zk: ZooKeeper, path: string, version: number): Promise<void> {
   try {
-    await retryInSession(zk, null, async () => zk.setAcl(path, (await zk.getAcl(path)).acl, { version }))
+    const options = { version, [checks.WITHOUT_PINS_OPTION]: true }
+    await retryInSession(zk, null, async () => zk.setAcl(path, (await zk.getAcl(path)).acl, options))
   } catch (error) {
     // BAD_VERSION means that an earlier attempt succeeded and its reply was lost.
     if (!isZooKeeperError(error, 'BAD_VERSION')) throw error

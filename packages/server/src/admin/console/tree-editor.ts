@@ -5,6 +5,7 @@ import { type Database, type Identity, NodeField, TreeWalk } from '@tskeeper/cor
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
 import {
   type Acl,
+  aclNeedsPin,
   ByteWriter,
   baseName,
   CHECK_STAT,
@@ -25,6 +26,8 @@ import {
   parentPath,
   readCreateResponse,
   readMultiResponse,
+  UNUSED_VERSION,
+  unpinnedAclWarning,
   utf8Bytes,
   withoutTemporaryEntries,
   writeCreateRequest,
@@ -36,7 +39,7 @@ import {
 } from '@tskeeper/protocol/server'
 import { namingNodes } from '../../runtime/log-node-paths.ts'
 import type { Timers } from '../../runtime/runtime.ts'
-import type { DeletionReply } from './api.ts'
+import type { DeletionReply, SetAclReply } from './api.ts'
 import { type AcceptClient, InnerConnectionLost, InProcessClient, type InProcessReply } from './in-process-client.ts'
 import { Refused } from './refused-error.ts'
 import type { TreeReader } from './tree-reader.ts'
@@ -133,11 +136,36 @@ export class TreeEditor {
   }
 
   /** `version` is the ACL version that the operator saw. */
-  async setAcl(editor: EditAuthor, path: string, acl: readonly Acl[], { version, czxid }: ExpectedNode): Promise<void> {
+  async setAcl(editor: EditAuthor, path: string, acl: readonly Acl[], { version, czxid }: ExpectedNode): Promise<SetAclReply> {
     this.refuseReplaced(path, czxid)
-    const reply = await this.sendRequest(editor, Op.setACL, (out) => writeSetAclRequest(out, { path, acl, version }))
-    check(reply.code, path)
+    const request = { path, acl, version }
+    const warning = aclNeedsPin(acl) ? await this.pinForAcl(editor, request) : null
+    // The node may have been replaced while it was being pinned.
+    this.refuseReplaced(path, czxid)
+    check((await this.sendRequest(editor, Op.setACL, (out) => writeSetAclRequest(out, request))).code, path)
     this.logEdit(editor, path, `changed the ACL of ${path}`)
+    return warning === null ? {} : { warning }
+  }
+
+  /** Pins a container that would accept the change. That comes first, because the new ACL may forbid it. Returns a warning if it is refused. */
+  private async pinForAcl(
+    editor: EditAuthor,
+    { path, acl, version }: { readonly path: string; readonly acl: readonly Acl[]; readonly version: number },
+  ): Promise<string | null> {
+    const { tree } = this.deps.database()
+    const node = tree.findPath(path)
+    if (node === 0 || tree.nodes.kind(node) !== NodeField.KIND_CONTAINER) return null
+    if (version !== -1 && version !== tree.nodes.getInt(node, NodeField.AVERSION)) return null
+    const pin = { path: childPath(path, PIN_NAME), data: new Uint8Array(0), acl, flags: CreateMode.persistent }
+    if (tree.findPath(pin.path) !== 0) return null
+    const trial = await this.sendRequest(editor, Op.setACL, (out) =>
+      writeSetAclRequest(out, { path, acl, version: UNUSED_VERSION }),
+    )
+    if (trial.code !== ErrorCode.BAD_VERSION) return null
+    const { code } = await this.sendRequest(editor, Op.create, (out) => writeCreateRequest(out, pin))
+    if (code === ErrorCode.OK || code === ErrorCode.NODE_EXISTS) return null
+    const reason = code === ErrorCode.NO_AUTH ? 'you may not create children there' : (errorEntry(code)?.name ?? `error ${code}`)
+    return `The ACL is saved. But ${unpinnedAclWarning(path, reason)}. Save it again when the node can get one more child.`
   }
 
   /**

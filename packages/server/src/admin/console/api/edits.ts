@@ -34,6 +34,11 @@ export interface SetAclRequest extends SeenNode {
   readonly version: number
 }
 
+export interface SetAclReply {
+  /** Set if the node is a container whose pin was refused, so that its ACL will not last. */
+  readonly warning?: string
+}
+
 export interface AclEntryRequest extends AclEntryView {
   /** The password of a new `digest` entry. If it is set, `id` is only the user name. */
   readonly password: string | null
