@@ -5,7 +5,7 @@
 // Even the first attempt waits for the read instead of pipelining it. If both replies were lost, the client could not tell whether a node
 // newer than its last zxid is the intended one or a successor.
 //
-// An operation with `prepare` is held back in the same way, until its own requests are done.
+// An operation with `prepare` is held back in the same way, until its own requests are done. A guard replaces those requests.
 
 import { Op } from '@tskeeper/protocol'
 import type { Connection } from '../connection/connection.ts'

@@ -6,11 +6,11 @@ import { editDistance, nearestName } from '@tskeeper/protocol/basics'
 import { type ConfigEntry, PROPERTY_PREFIX } from './config-entry.ts'
 import { configEntries, entryOfFileKey } from './config-table.ts'
 import type { ConfigLogger } from './config-warning.ts'
+import { isPlaceholder, placeholderProblem } from './password-placeholders.ts'
 import { isInForce, meansFalse, meansTrue, protects } from './protections.ts'
 import type { ServerConfig } from './server-config.ts'
 import { decodeFraction, decodeJavaInteger, fileKeys, type IgnoredKey, isIgnoredSetting, type Settings } from './settings.ts'
 import type { TlsSettings } from './tls-settings.ts'
-import { isPlaceholder, placeholderProblem } from './weak-passwords.ts'
 
 /** Plausible names for a protection that are too far from its key to count as a typo. */
 const GUESSED_NAMES: readonly (readonly [guess: RegExp, key: string])[] = [

@@ -2,8 +2,8 @@ import { delimiter, sep } from 'node:path'
 import { ConfigError } from '@tskeeper/core'
 import { resolvePath } from '@tskeeper/storage/disk/file-names'
 import { processUser } from '../runtime/node/system-info.ts'
+import { isPlaceholder, placeholderProblem } from './password-placeholders.ts'
 import type { Settings } from './settings.ts'
-import { isPlaceholder, placeholderProblem } from './weak-passwords.ts'
 
 /** The SASL settings. Those for clients have no effect without a JAAS login file. */
 export interface SaslSettings {
