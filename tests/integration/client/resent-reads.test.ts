@@ -4,6 +4,7 @@
 import { type ClientOptions, connect, OPEN_ACL, Perm, retries, type ZooKeeper } from '@tskeeper/client'
 import { startServer } from '@tskeeper/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { WITHOUT_PIN } from '../../../packages/cli/src/subtree/pin-options.ts'
 import { TcpProxy } from '../../support/tcp-proxy.ts'
 
 type Call = (zk: ZooKeeper) => Promise<unknown>
@@ -27,7 +28,8 @@ READS.push(['getEphemerals', (zk) => zk.getEphemerals()], ['whoAmI', (zk) => zk.
 const WRITES: Record<string, Call> = {
   set: (zk) => zk.set('/a', 'later'),
   'set through a view': (zk) => zk.at('/a').set('/b', 'later'),
-  setAcl: (zk) => zk.setAcl('/a', WRITE_ONLY),
+  // Otherwise the write would wait for a reply about the node's kind, which the proxy swallows.
+  setAcl: (zk) => zk.setAcl('/a', WRITE_ONLY, WITHOUT_PIN),
   create: (zk) => zk.create('/a/new'),
   'deep create': (zk) => zk.create('/a/b/c'),
   'ephemeral create': (zk) => zk.create('/a/new', '', { mode: 'ephemeral' }),
