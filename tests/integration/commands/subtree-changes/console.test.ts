@@ -7,6 +7,7 @@ import { PIN_NAME } from '@tskeeper/protocol'
 import type { DeletionReply, RestorationReply } from '@tskeeper/server/internal/admin/console/api'
 import { generateDigest } from '@tskeeper/server/internal/tools'
 import { expect, test } from 'vitest'
+import { WITHOUT_PIN } from '../../../../packages/cli/src/subtree/pin-options.ts'
 import { ConsoleVisitor } from '../../../support/console-visitor.ts'
 import { inlineHistory } from '../../../support/inline-history.ts'
 import { ADMIN } from '../../admin-properties.ts'
@@ -45,7 +46,7 @@ test('a restore keeps the last ACL, and shows a value to new readers only after 
       node = { value, size: 0, acl, isContainer: deed === 'create' ? random.below(3) === 0 : node.isContainer === true }
       if (deed === 'create' && index > 0) await client.delete(path)
       if (deed === 'create') await createNodes(client, new Map([[path, node]]))
-      else await (deed === 'set' ? client.set(path, value) : client.setAcl(path, acl))
+      else await (deed === 'set' ? client.set(path, value) : client.setAcl(path, acl, WITHOUT_PIN))
       if (deed !== 'setAcl')
         versions.push({ value, wasContainer: node.isContainer === true, zxid: Number((await client.get(path)).stat.mzxid) })
       for (const access of accessTo(path, node)) allowed.add(access)
