@@ -256,6 +256,30 @@ test.each<Variables>([
   }
 })
 
+const ARCHIVE = 'server.4=d:0:3888:observer'
+
+test.each<[Variables, string[], boolean]>([
+  [{ ZOO_SERVERS: THREE.join(' ') }, [ALONE], true],
+  [{ ZOO_SERVERS: THREE.join(' ') }, [ALONE, ARCHIVE], true],
+  [{ ZOO_SERVER_ID: '1', ZOO_SERVERS: 'a:1:2,b:1:2' }, [ALONE], true],
+  [{ ZOO_SERVERS: THREE.join(' ') }, [ALONE, 'server.5=e:2888:3888;2181'], false],
+  [{ ZOO_SERVERS: `${ALONE} ${ARCHIVE}` }, [ALONE, ARCHIVE], false],
+  [{ ZOO_SERVERS: ALONE }, [ALONE], false],
+])('the members %j with a dynamic file of %j are refused, which doctor predicts: %s', async (variables, lines, isRefused) => {
+  const path = join(directory, 'conf', 'zoo.cfg')
+  const dynamicPath = `${path}.dynamic.100000000`
+  mkdirSync(join(directory, 'conf'))
+  writeFileSync(dynamicPath, `${lines.join('\n')}\n`)
+  const settings = `dataDir=${directory}/data\ninitLimit=5\nsyncLimit=2\nstandaloneEnabled=false\n`
+  writeFileSync(path, `${settings}dynamicConfigFile=${dynamicPath}\n`)
+  const env = environment(directory, variables)
+  const findings = containerFindings(path, new FakeEnvironment(env, directory))
+  const entry = spawnSync(SHELL, [ENTRYPOINT, 'true', 'zkServer.sh'], { env, encoding: 'utf8' })
+  expect(entry.status).toBe(isRefused ? 1 : 0)
+  for (const output of [entry.stderr, JSON.stringify(findings)])
+    expect(output.includes(`${dynamicPath}, which lists at most one voter`)).toBe(isRefused)
+})
+
 test.each<Variables>([
   { ZOO_CFG_acl_inherit: '/' },
   { ZOO_CFG_EXTRA: 'snapCount=7 acl.inherit=/' },

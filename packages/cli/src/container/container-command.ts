@@ -14,6 +14,7 @@ import {
   parseLaunchArguments,
   parseProperties,
   type ServerConfig,
+  shownLine,
   strayDirectoryProblem,
 } from '@tskeeper/server/internal/config/index'
 import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
@@ -31,6 +32,7 @@ import { ContainerEnvVariables } from './env-variables.ts'
 import type { ContainerSetup } from './image-style.ts'
 import {
   countServerLines,
+  dropsEnsemble,
   ignoredSecurityVariables,
   ineffectiveGrants,
   ineffectiveSettings,
@@ -177,7 +179,7 @@ export interface DroppedSettings {
 /** For `doctor`: the verdict on a mounted file. Null if the variables are not a container's, or the file is generated. Writes nothing. */
 export function checkMountedConfig(path: string, environment: Environment): DroppedSettings | null {
   const variables = new ContainerEnvVariables(environment.variables, readTextFile)
-  const signs = variables.names(/^(ZOO_CONF_DIR|ZOO_CFG_\w+|ADDITIONAL_ZOOKEEPER_\d+|TSKEEPER_IMAGE_STYLE)$/)
+  const signs = variables.names(/^(ZOO_CONF_DIR|ZOO_SERVERS|ZOO_CFG_\w+|ADDITIONAL_ZOOKEEPER_\d+|TSKEEPER_IMAGE_STYLE)$/)
   const keys = signs.length === 0 || isOurs(path) ? null : readPropertiesFile(path)
   if (keys === null) return null
   try {
@@ -215,9 +217,26 @@ function findDroppedSettings(
     : `${path} exists and lacks settings that the variables ask for. Remove the file or the variables, or set: ${lost}`
   const grants = isOurs(path) ? '' : ineffectiveGrants(requested, keys, flags).join(', ')
   return {
-    error: lost === '' ? null : error,
+    error: lost === '' ? hiddenMembersError(path, keys, requested) : error,
     warning: grants === '' ? null : `${path} exists, so these settings of the variables have no effect: ${grants}`,
   }
+}
+
+/** The error if zoo.cfg names a dynamic file that has a single server in place of the requested ensemble; otherwise null. */
+function hiddenMembersError(
+  path: string,
+  keys: ReadonlyMap<string, string>,
+  requested: ReadonlyMap<string, string>,
+): string | null {
+  const dynamicPath = nonEmptyOrNull(keys.get('dynamicConfigFile'))
+  const listed = dynamicPath === null ? null : readPropertiesFile(dynamicPath)
+  // The server itself refuses a dynamic file that it cannot read.
+  if (listed === null || !dropsEnsemble(requested, listed)) return null
+  const lines = [...requested].filter(([key]) => key.startsWith('server.')).map(([key, value]) => shownLine({ key, value }))
+  return (
+    `${path} takes its members from ${dynamicPath}, which lists at most one voter, but the variables ask for an ensemble: ${lines.join(' ')}. ` +
+    'To run alone, name only this server in the variables. To grow, start it like that, and add the others with tskeeper member add.'
+  )
 }
 
 /** The configuration that the server will load; null if it is invalid. `id` stands in for `myid`, which is written only after the checks. */

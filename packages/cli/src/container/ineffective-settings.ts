@@ -45,9 +45,10 @@ export function ineffectiveSettings(
 ): string[] {
   const valueOf = valuesOf(file, flags)
   const effective = (key: string): string => config?.report.values.get(key)?.value ?? valueOf(key)
-  const isDynamic = file.has('dynamicConfigFile')
+  const isDynamic = Boolean(file.get('dynamicConfigFile'))
   const isLost = (key: string, value: string): boolean => {
-    if (/^server\.\d+$/.test(key)) return countServerLines(requested) > 1 && !isDynamic && countServerLines(file) < 2
+    // The caller compares the members with those of a dynamic file.
+    if (/^server\.\d+$/.test(key)) return !isDynamic && dropsEnsemble(requested, file)
     const entry = entryOfFileKey(key)
     // The server itself refuses a value that it would misread.
     if (entry === null || valueOf(key) === value) return false
@@ -117,4 +118,16 @@ function plain(text: string): string {
 
 export function countServerLines(keys: ReadonlyMap<string, string>): number {
   return [...keys.keys()].filter((key) => key.startsWith('server.')).length
+}
+
+/**
+ * Whether `requested` names several members or voters, but `listed` has at most one. That server would accept writes alone, while
+ * the others elect a second leader. Any other difference is allowed, because a reconfiguration changes only the files.
+ */
+export function dropsEnsemble(requested: ReadonlyMap<string, string>, listed: ReadonlyMap<string, string>): boolean {
+  return [countServerLines, countVoters].some((count) => count(requested) > 1 && count(listed) < 2)
+}
+
+function countVoters(keys: ReadonlyMap<string, string>): number {
+  return [...keys].filter(([key, line]) => key.startsWith('server.') && !/:observer\s*(;|$)/i.test(line)).length
 }

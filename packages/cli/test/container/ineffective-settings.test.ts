@@ -13,6 +13,8 @@ test.each([
   ['ssl.clientAuth=need ssl.trustStore.location=/t secureClientPort=1', 'ssl.clientAuth=none', ''],
   ['admin.enableServer=false admin.serverAddress=127.0.0.1 clientPortAddress=127.0.0.1', 'a=1', ''],
   ['server.1=a server.2=b', 'server.1=a', ''],
+  ['server.1=a server.2=b', 'server.1=a server.4=d:0:3888:observer', ''],
+  ['server.1=a server.2=b', 'dynamicConfigFile=', ''],
 ])('%s is lost with the file %s and the flags %j', (asked, file, flags) => {
   expect(ineffectiveSettings(keysOf(asked), keysOf(file), flags).join(' ')).toBe(asked)
 })
