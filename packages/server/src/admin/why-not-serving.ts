@@ -3,7 +3,7 @@ import type { EnsembleView, ServerView } from '../status/server-view.ts'
 import { NOT_SERVING_TEXT } from './four-letter-word-definition.ts'
 
 export const AWAITS_RESTORE_TEXT =
-  'No client is admitted until the data is restored: run tskeeper restore. To start without a restore, remove awaitRestore from each zoo.cfg, and restart the members.'
+  'No client is admitted until the data is restored: run tskeeper restore. To start without a restore, remove awaitRestore from each zoo.cfg, and restart the members. In Kubernetes, use the commands in the log of the first pod instead.'
 
 /**
  * The reason why this server would serve no new client, even in read-only mode; null if it would serve one. All readiness checks

@@ -1,7 +1,7 @@
 // The view of a running server for the four-letter words and the admin server. Values are read from the live objects on each
 // request.
 
-import { bracketedHost, type SequenceCounter, type SessionTracker, type Watcher } from '@tskeeper/core'
+import { bracketedHost, isNeverUsedTree, type SequenceCounter, type SessionTracker, type Watcher } from '@tskeeper/core'
 import { DISK_HANG_THRESHOLD_MS } from '@tskeeper/storage/disk/disk'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
@@ -176,6 +176,10 @@ export class LiveServerView implements ServerView, MetricReadings {
 
   get awaitsRestore(): boolean {
     return this.stack?.handshake.awaitsRestore ?? false
+  }
+
+  get isTreeUsed(): boolean {
+    return this.stack !== null && !isNeverUsedTree(this.deps.replica.database)
   }
 
   get clientAddress(): string {

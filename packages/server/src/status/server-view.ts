@@ -64,6 +64,8 @@ export interface ServerView {
   readonly areClientPortsOpen: boolean
   /** The server has its role, but admits no client until it has been restored. */
   readonly awaitsRestore: boolean
+  /** The server has its role, and its tree has been restored or has held clients' data. */
+  readonly isTreeUsed: boolean
   /** A random name that differs for each start of each server. It shows that two ports belong to the same server. */
   readonly instanceId: string
   /** Null while the admin server is not listening. */

@@ -25,6 +25,7 @@ export const NOW_MS: number = Date.UTC(2026, 10, 20, 15, 55, 0)
 export class FakeServerView implements ServerView {
   areClientPortsOpen = true
   awaitsRestore = false
+  isTreeUsed = false
   instanceId = 'one-start'
   adminEndpoint: ServerView['adminEndpoint'] = { port: 8080, schemes: ['http'], path: '/commands' }
   openSystemNodes = () => ({ isRootAdministered: true, changeable: ['/', '/zookeeper', '/zookeeper/quota'] })

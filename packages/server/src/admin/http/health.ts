@@ -36,7 +36,13 @@ function readiness(view: ServerView): HttpResponse {
 function memberState(view: ServerView, intent: string): HttpResponse {
   const { ensemble } = view
   const membership = ensemble === null ? null : formatMembership(ensemble.membership)
-  return healthResponse(200, { server_id: ensemble?.serverId ?? null, membership, reason: whyNotReady(view), intent })
+  const reason = whyNotReady(view)
+  return healthResponse(200, { server_id: ensemble?.serverId ?? null, membership, reason, intent, tree: treeState(view) })
+}
+
+function treeState(view: ServerView): 'used' | 'awaits restore' | null {
+  if (view.awaitsRestore) return 'awaits restore'
+  return view.isTreeUsed ? 'used' : null
 }
 
 function whyNotReady(view: ServerView): string | null {

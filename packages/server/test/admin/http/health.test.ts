@@ -34,7 +34,16 @@ test('/health/member exists only in a pod, and reports the membership and the in
   const admin = new FakeAdmin('', { intent: () => 'go' })
   admin.view.ensemble = fakeEnsemble()
   const membership = expect.stringContaining('server.3=c:1:2:participant')
-  expect(await ask(admin, '/health/member')).toEqual([200, { server_id: 1, membership, reason: null, intent: 'go' }])
+  expect(await ask(admin, '/health/member')).toEqual([200, { server_id: 1, membership, reason: null, intent: 'go', tree: null }])
+})
+
+test.each([
+  [{ isTreeUsed: true }, 'used'],
+  [{ awaitsRestore: true }, 'awaits restore'],
+])('/health/member reports the tree of a server with %j as %s', async (state, tree) => {
+  const admin = new FakeAdmin('', { intent: () => 'stay' })
+  Object.assign(admin.view, state)
+  expect(await ask(admin, '/health/member')).toMatchObject([200, { tree }])
 })
 
 test('health responses are not cacheable, unknown paths get 404, and POST is refused', async () => {
