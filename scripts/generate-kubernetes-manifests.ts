@@ -9,6 +9,9 @@ const HEAD = `# An ensemble of three without Helm. \`npm run generate\` makes th
 #   kubectl create secret generic tskeeper-admin --from-literal=password="$(openssl rand -base64 24)"
 #   kubectl apply --filename tskeeper.yaml
 #
+# These members have no password, so any pod can join them unless your cluster enforces network policies. To give them one,
+# render the chart with members.existingSecret: see docs/operating/kubernetes.md.
+#
 # For a namespace other than \`default\`, replace that word everywhere. For the image, see docs/operating/kubernetes.md.
 
 `

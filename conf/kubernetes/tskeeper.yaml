@@ -3,6 +3,9 @@
 #   kubectl create secret generic tskeeper-admin --from-literal=password="$(openssl rand -base64 24)"
 #   kubectl apply --filename tskeeper.yaml
 #
+# These members have no password, so any pod can join them unless your cluster enforces network policies. To give them one,
+# render the chart with members.existingSecret: see docs/operating/kubernetes.md.
+#
 # For a namespace other than `default`, replace that word everywhere. For the image, see docs/operating/kubernetes.md.
 
 ---
@@ -79,6 +82,18 @@ data:
     autopurge.purgeInterval=1
     autopurge.snapRetainCount=3
 ---
+# The pods add the key `has-data` once clients have stored data. If all volumes are lost after that, the members await a restore
+# instead of serving an empty tree. The chart sets no `data`, so that upgrades and rollbacks leave the key alone.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: tskeeper-state
+  labels:
+    app.kubernetes.io/instance: tskeeper
+    app.kubernetes.io/managed-by: kubectl
+    app.kubernetes.io/name: tskeeper
+    app.kubernetes.io/version: 0.12.0
+---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -122,6 +137,11 @@ rules:
       - data-tskeeper-7
       - data-tskeeper-8
     verbs: [get]
+  # To record that the ensemble has data.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [tskeeper-state]
+    verbs: [patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -216,7 +236,7 @@ spec:
         app.kubernetes.io/version: 0.12.0
       annotations:
         # New settings restart the members, one by one.
-        checksum/settings: "7bd56a3186480329382212b119ba20fb68e2b0099b767b6cf7f45e354cec3b43"
+        checksum/settings: "6e80eb8d548baafc938bb56e0f1bfa1319d02c5d7932eef80f75c00d9ddd3faf"
     spec:
       serviceAccountName: tskeeper
       # Most pods stop within a second. A pod that the quorum depends on keeps serving for at most this long.
@@ -329,6 +349,8 @@ spec:
               mountPath: /etc/tskeeper
             - name: admin
               mountPath: /etc/tskeeper-admin
+            - name: ensemble-state
+              mountPath: /etc/tskeeper-state
             - name: temporary
               mountPath: /tmp
       # Mode 288 is 0440: root owns the files of a Secret, and the server reads them through fsGroup.
@@ -341,6 +363,10 @@ spec:
             secretName: "tskeeper-admin"
             optional: false
             defaultMode: 288
+        - name: ensemble-state
+          configMap:
+            name: tskeeper-state
+            optional: true
         - name: temporary
           emptyDir: {}
   volumeClaimTemplates:

@@ -50,6 +50,12 @@ admin:
   # `helm template` and Argo CD make none, and each pod then has a random password of its own, in /data/conf/password.
   existingSecret: ""
 
+members:
+  # A Secret with the key `password`, of at least 16 characters. Only servers that know this password can join the ensemble.
+  # Unless set, `helm install` generates one, except if your settings configure quorum.auth.*. `helm template` and Argo CD generate none.
+  # An upgrade never adds a password, because that takes three rolling restarts: see docs/operating/kubernetes.md.
+  existingSecret: ""
+
 tls:
   # The cert-manager issuer of the certificates that the servers present to clients. Clients then use port 2281, and no other.
   clientIssuer:

@@ -2,7 +2,7 @@
 // the pods end up as one ensemble.
 
 import { execFileSync } from 'node:child_process'
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { chmodSync, cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, expect, test } from 'vitest'
@@ -45,6 +45,26 @@ const upgrade = (values: string) => cluster.helm('upgrade', 'zk', CHART, '--reus
 const scale = (replicas: number) => cluster.kubectl('scale', 'statefulset', SET, `--replicas=${replicas}`)
 const password = async () => atob(await cluster.kubectl('get', 'secret', `${SET}-admin`, '--output=jsonpath={.data.password}'))
 
+const MEMBERS_SECRET = `${SET}-members`
+const secrets = () => cluster.kubectl('get', 'secrets', '--output=name')
+const configOf = (ordinal: number) => cluster.exec(ordinal, 'cat', '/data/conf/zoo.cfg')
+const dataMark = () => cluster.kubectl('get', 'configmap', `${SET}-state`, '--output=jsonpath={.data.has-data}')
+const untilMarked = () => cluster.until(async () => expect(await dataMark()).toBe('true'))
+
+async function membersPassword(): Promise<string> {
+  return atob(await cluster.kubectl('get', 'secret', MEMBERS_SECRET, '--output=jsonpath={.data.password}'))
+}
+
+async function uninstall(): Promise<void> {
+  await cluster.helm('uninstall', 'zk')
+  await cluster.until(async () => expect(await cluster.kubectl('get', 'pods', '--output=name')).toBe(''))
+}
+
+/** The folder that holds a pod's data volume. */
+async function volumeOf(ordinal: number): Promise<string> {
+  return join(cluster.folder, await cluster.kubectl('get', 'pvc', `data-${SET}-${ordinal}`, '--output=jsonpath={.metadata.uid}'))
+}
+
 function expectWritesWentOn(): void {
   expect(cluster.longestPauseMs, 'the longest pause between writes').toBeLessThan(MAX_PAUSE_MS)
 }
@@ -75,8 +95,7 @@ test('the default values work on one machine, and uninstalling stops all pods', 
   const secret = await password()
   expect(secret).toMatch(/^\w{32}$/)
   await expectAdministrator(2, secret)
-  await cluster.helm('uninstall', 'zk')
-  await cluster.until(async () => expect(await cluster.kubectl('get', 'pods', '--output=name')).toBe(''))
+  await uninstall()
 })
 
 test('an upgrade corrects a first installation whose pods have too few machines', async () => {
@@ -193,10 +212,7 @@ test('two of five pods, with emptied volumes under their old claims, wait for th
   for (const machine of machines) cluster.kubelet.down.add(machine)
   await cluster.kubectl('wait', 'pods', '--all', '--for=condition=Ready=false', '--timeout=2m')
   for (const ordinal of [0, 1]) {
-    const volume = join(
-      cluster.folder,
-      await cluster.kubectl('get', 'pvc', `data-${SET}-${ordinal}`, '--output=jsonpath={.metadata.uid}'),
-    )
+    const volume = await volumeOf(ordinal)
     for (const name of readdirSync(volume)) rmSync(join(volume, name), { recursive: true })
     cluster.kubelet.down.delete(machines[ordinal] ?? '')
   }
@@ -225,7 +241,7 @@ async function decideOnForeignVolume(words: string): Promise<void> {
   await cluster.stopWriting()
   await scale(0)
   await cluster.untilRolledOut(0)
-  const volume = join(cluster.folder, await cluster.kubectl('get', 'pvc', `data-${SET}-2`, '--output=jsonpath={.metadata.uid}'))
+  const volume = await volumeOf(2)
   rmSync(join(volume, 'version-2'), { recursive: true })
   cpSync(foreign, join(volume, 'version-2'), { recursive: true })
   execFileSync('chown', ['-R', `--reference=${join(volume, 'myid')}`, join(volume, 'version-2')])
@@ -312,7 +328,182 @@ test('an installation of the previous release is upgraded, and keeps its data an
   await expectAdministrator(0, secret)
   expect(await cluster.exec(0, 'cat', '/data/conf/zoo.cfg')).toContain('console.password=opensesame')
   expect(await cluster.kubectl('get', 'configmaps', '--output=yaml')).not.toContain('opensesame')
+  expect(await secrets()).not.toContain(MEMBERS_SECRET)
+  expect(await configOf(0)).not.toContain('quorum.auth')
+  await untilMarked()
+  await cluster.helm('rollback', 'zk')
+  await cluster.untilConverged(3)
   expectWritesWentOn()
+})
+
+test("the members' generated password keeps others out, and survives an upgrade, a rollback and a reinstall", async () => {
+  await install(3)
+  const shared = await membersPassword()
+  expect(shared).toMatch(/^\w{32}$/)
+  const line = `quorum.auth.password=${shared}\n`
+  for (const ordinal of [0, 1, 2]) expect(await configOf(ordinal)).toContain(line)
+
+  await cluster.kubectl('create', 'secret', 'generic', 'other', '--from-literal=password=not-the-password-of-the-others')
+  await untilMarked()
+  await upgrade('members.existingSecret=other')
+  await cluster.until(() => expect(cluster.kubelet.log.join('\n')).toContain('it has another quorum.auth.password'))
+  expect(cluster.pod(2).isReady).toBe(false)
+  await cluster.helm('rollback', 'zk')
+  await cluster.untilConverged(3)
+  await upgrade('networkPolicy.enabled=false')
+  expect(await dataMark()).toBe('true')
+  expect(await findings(2)).toEqual(['3 examined'])
+  expectWritesWentOn()
+
+  await uninstall()
+  await cluster.helm('install', 'zk', CHART, '--set', CURRENT)
+  await cluster.untilConverged(3)
+  expect(await configOf(0)).toContain(line)
+
+  await cluster.kubectl('delete', 'statefulset', SET, '--cascade=orphan')
+  await upgrade('networkPolicy.enabled=false')
+  expect(await cluster.kubectl('get', 'statefulset', SET, '--output=yaml')).toContain(`secretName: ${MEMBERS_SECRET}`)
+  expect(await membersPassword()).toBe(shared)
+  await cluster.kubectl('delete', 'secret', MEMBERS_SECRET)
+  await expect(upgrade('networkPolicy.enabled=true')).rejects.toThrow(`the Secret ${MEMBERS_SECRET} is missing`)
+})
+
+test("no members' password is generated if the settings configure one", async () => {
+  await cluster.start(1)
+  const line = 'quorum.auth.password=chosen-by-the-operator'
+  await cluster.kubectl('create', 'secret', 'generic', 'more', `--from-literal=zoo.cfg=${line}`)
+  const render = (values: string) => cluster.helm('install', 'zk', CHART, '--dry-run=server', '--set', values)
+  const flag = `environment[0].name=JVMFLAGS,environment[0].value=-Dzookeeper.${line}`
+  for (const values of [`settings=${line}`, 'settings=quorum.auth.enableSasl=false', 'settingsSecret=more', flag])
+    expect(await render(values), values).not.toContain('members-password')
+  expect(await render(`settings=# ${line}`)).toContain('members-password')
+})
+
+test("a running ensemble gets a members' password in three upgrades", async () => {
+  await cluster.start(3)
+  const timing = 'settings=tickTime=2000\ninitLimit=30\nsyncLimit=5'
+  await cluster.helm('install', 'zk', CHART, '--set', `${CURRENT},${timing}\nquorum.auth.enableSasl=false`)
+  await cluster.untilConverged(3)
+  await cluster.kubectl('create', 'secret', 'generic', 'mine', '--from-literal=password=chosen-by-the-operator')
+  for (const step of ['quorum.auth.learnerRequireSasl=false', 'quorum.auth.serverRequireSasl=false', '']) {
+    await upgrade(`members.existingSecret=mine,${timing}\n${step}`)
+    await cluster.untilConverged(3)
+  }
+  expect(await configOf(0)).toContain('quorum.auth.password=chosen-by-the-operator')
+  expectWritesWentOn()
+})
+
+/** Deletes the pods and their volumes, and waits until pod 0 of the new ones prints its two commands. */
+async function loseAllVolumes(replicas: number): Promise<{ readonly restore: string; readonly startEmpty: string }> {
+  await cluster.stopWriting()
+  await scale(0)
+  await cluster.untilRolledOut(0)
+  await cluster.kubectl('delete', 'pvc', '--all')
+  const firstLine = cluster.kubelet.log.length
+  await scale(replicas)
+  const pattern = new RegExp(`${SET}-0: The ensemble awaits a restore.*?\`(.+?)\`.*?\`(.+?)\``)
+  const findAdvice = () => pattern.exec(cluster.kubelet.log.slice(firstLine).join('\n'))
+  await cluster.until(() => expect(findAdvice()).not.toBeNull())
+  const [, restore = '', startEmpty = ''] = findAdvice() ?? []
+  return { restore, startEmpty }
+}
+
+/** Takes a backup, loses all volumes, and restores the backup with the printed command. */
+async function recoverFromBackup(replicas: number, passwordPath: string): Promise<void> {
+  await cluster.stopWriting()
+  const login = `TSKEEPER_AUTH="digest super:$(cat ${passwordPath})"`
+  const output = await cluster.exec(0, 'sh', '-c', `${login} tskeeper backup /data/backup.snap`)
+  const backup = join(cluster.folder, 'backup.snap')
+  expect(existsSync(join(await volumeOf(0), 'backup.snap')), output).toBe(true)
+  cpSync(join(await volumeOf(0), 'backup.snap'), backup)
+  const { restore } = await loseAllVolumes(replicas)
+  // A pod that restarts keeps waiting, even without the API server.
+  await cluster.withoutApi(async () => {
+    cluster.pod(0).sandbox?.signal('SIGKILL')
+    await cluster.until(() => expect(cluster.pod(0).startCount).toBe(2))
+    await cluster.until(async () => expect(await cluster.exec(0, 'tskeeper', 'status')).toContain('until the data is restored'))
+  })
+  for (const ordinal of [0, 1, 2]) await expect(cluster.connect(ordinal)).rejects.toThrow()
+  cpSync(backup, join(await volumeOf(0), 'backup.snap'))
+  chmodSync(join(await volumeOf(0), 'backup.snap'), 0o644)
+  // The simulated kubelet does not serve `kubectl exec`.
+  const inPod = restore.replace(`kubectl -n default exec -i ${SET}-0 -- `, '')
+  await cluster.until(async () =>
+    expect(await cluster.exec(0, 'sh', '-c', `cd /data && ${inPod} && echo succeeded`)).toContain('succeeded'),
+  )
+  await cluster.untilConverged(replicas)
+}
+
+test('after losing all volumes, five pods await a restore, which the printed command completes', async () => {
+  await install(5)
+  await recoverFromBackup(5, '/etc/tskeeper-admin/password')
+})
+
+test('after losing all volumes, the output of helm template awaits a restore, even if it is applied again', async () => {
+  await cluster.start(3)
+  await cluster.kubectl('create', 'secret', 'generic', 'mine', '--from-literal=password=chosen-by-the-operator')
+  const manifests = await cluster.helm('template', 'zk', CHART, '--set', `${CURRENT},members.existingSecret=mine`)
+  const apply = () => cluster.plane.run('kubectl', ['apply', '--filename=-'], manifests)
+  await apply()
+  await cluster.untilConverged(3)
+  await untilMarked()
+  await apply()
+  expect(await dataMark()).toBe('true')
+  await recoverFromBackup(3, '/data/conf/password')
+})
+
+test('after losing its volume, a single pod starts empty with the printed commands, or after a reinstall', async () => {
+  await install(1)
+  const { startEmpty } = await loseAllVolumes(1)
+  await expect(cluster.connect(0)).rejects.toThrow()
+  for (const step of startEmpty.split(' && ')) await cluster.kubectl(...step.replaceAll("'", '').split(' ').slice(1))
+  await cluster.untilRolledOut(1)
+  expect(await cluster.exec(0, 'tskeeper', 'shell', 'create', '/again')).toContain('Created /again')
+  await untilMarked()
+  await uninstall()
+  await cluster.kubectl('delete', 'pvc', '--all')
+  await cluster.helm('install', 'zk', CHART, '--set', `${CURRENT},replicas=1`)
+  await cluster.untilRolledOut(1)
+  expect(await cluster.exec(0, 'tskeeper', 'shell', 'create', '/again')).toContain('Created /again')
+})
+
+test('an installation without data never awaits a restore, and a failed mark stops nothing', async () => {
+  await cluster.start(3)
+  await cluster.helm('install', 'zk', CHART, '--set', `${CURRENT},replicas=1`)
+  await cluster.untilRolledOut(1)
+  await scale(3)
+  await cluster.untilRolledOut(3)
+  await cluster.kubectl('delete', 'pod', `${SET}-0`)
+  await cluster.untilRolledOut(3)
+  expect(await dataMark()).toBe('')
+  await cluster.kubectl('delete', 'configmap', `${SET}-state`)
+  await cluster.untilConverged(3)
+  await cluster.until(() => expect(cluster.kubelet.log.join('\n')).toContain('Cannot record that the ensemble has data'))
+  await scale(1)
+  await cluster.untilConverged(1)
+  expectWritesWentOn()
+})
+
+test("a pod that has lost its volume rejoins without the API server, and an archive gets the members' password", async () => {
+  await install(3)
+  await untilMarked()
+  const machine = cluster.pod(0).pod.spec.nodeName ?? ''
+  await cluster.loseMachineOf(0)
+  const volume = await volumeOf(0)
+  for (const name of readdirSync(volume)) rmSync(join(volume, name), { recursive: true })
+  await cluster.withoutApi(async () => {
+    cluster.kubelet.down.delete(machine)
+    await cluster.until(() => expect(cluster.pod(0).isReady).toBe(true))
+  })
+  await cluster.untilConverged(3)
+  expectWritesWentOn()
+  // Only the pod that started after the mark has `awaitRestore`, which must not count as a difference between the members.
+  expect(await configOf(0)).toContain('awaitRestore=true')
+  expect(await cluster.exec(0, 'tskeeper', 'doctor')).not.toContain('awaitRestore')
+  const login = 'TSKEEPER_AUTH="digest super:$(cat /etc/tskeeper-admin/password)"'
+  const add = `tskeeper member add 10 archive.${DOMAIN} --archive --no-wait --config /data/conf/zoo.cfg --dir /tmp/archive`
+  const output = await cluster.exec(0, 'sh', '-c', `${login} ${add}; cat $(find /tmp/archive -name zoo.cfg)`)
+  expect(output).toContain(`quorum.auth.password=${await membersPassword()}`)
 })
 
 /** Creates the Secrets that cert-manager would issue for the chart's Certificates. */

@@ -33,7 +33,7 @@ export interface Probe {
 interface Volume {
   readonly name: string
   readonly persistentVolumeClaim?: { readonly claimName: string }
-  readonly configMap?: { readonly name: string; readonly defaultMode: number }
+  readonly configMap?: { readonly name: string; readonly defaultMode: number; readonly optional?: boolean }
   readonly secret?: { readonly secretName: string; readonly defaultMode: number; readonly optional?: boolean }
   /** Only the service account's projected volume is simulated. */
   readonly projected?: object
@@ -200,7 +200,8 @@ export class Sandbox {
       }
     }
     const source = await this.#get(secret === undefined ? `configmaps/${configMap?.name}` : `secrets/${secret.secretName}`)
-    if (source === null && secret?.optional !== true) throw new Error(`the object of the volume ${name} does not exist`)
+    if (source === null && (secret ?? configMap)?.optional !== true)
+      throw new Error(`the object of the volume ${name} does not exist`)
     const files = Object.entries(source?.data ?? {})
     return Object.fromEntries(
       files.map(([key, value]) => [key, secret === undefined ? value : Buffer.from(value, 'base64').toString()]),

@@ -25,6 +25,7 @@ const EVERYTHING = [
   ['--set', 'environment[0].name=NODE_FLAGS,environment[0].value=--trace-warnings'],
   json({
     settingsSecret: 'more',
+    members: { existingSecret: 'members' },
     environmentFrom: [{ secretRef: { name: 'variables' } }],
     tolerations: [{ key: 'dedicated', operator: 'Exists' }],
     affinity: { nodeAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [] } },
@@ -77,6 +78,23 @@ function podOf(...words: string[]): Readonly<Record<string, unknown>> {
 test('without a cluster, the output is deterministic and has no password', () => {
   expect(renderChart(...EVERYTHING)).toEqual(renderChart(...EVERYTHING))
   expect(objectOf('Secret')).toBeUndefined()
+})
+
+test("rendered manifests take the members' password from the Secret that the user names, and otherwise have none", () => {
+  expect(renderChart().manifests).not.toMatch(/members-password|MEMBERS_PASSWORD/)
+  const words = ['--set', 'members.existingSecret=mine']
+  expect(objectOf('Secret', ...words)).toBeUndefined()
+  const pod = podOf(...words)
+  expect(pod['volumes']).toContainEqual({ name: 'members-password', secret: { secretName: 'mine', defaultMode: 0o440 } })
+  const variable = { name: 'TSKEEPER_MEMBERS_PASSWORD_FILE', value: '/etc/tskeeper-members/password' }
+  expect(pod).toMatchObject({ containers: [{ env: expect.arrayContaining([variable]) }] })
+})
+
+test('the state ConfigMap has no data that an upgrade could reset, and is the only one that the pods may change', () => {
+  const state = objects().find(({ metadata }) => metadata.name === 'tskeeper-state')
+  expect(state).toEqual({ apiVersion: 'v1', kind: 'ConfigMap', metadata: expect.anything() })
+  const rule = { apiGroups: [''], resources: ['configmaps'], resourceNames: ['tskeeper-state'], verbs: ['patch'] }
+  expect(objectOf('Role')).toMatchObject({ rules: expect.arrayContaining([rule]) })
 })
 
 test.each(['console.password=opensesame', 'SASLAuthenticationProvider.superPassword opensesame'])(
@@ -155,7 +173,7 @@ test('the pod of a backup runs the command with all members and the login of the
   }
 })
 
-test.each(['image.tag=null', 'backup=null', 'enabled=true'])('%s changes nothing', (value) => {
+test.each(['image.tag=null', 'backup=null', 'members=null', 'enabled=true'])('%s changes nothing', (value) => {
   expect(objects('--set', value)).toEqual(objects())
 })
 
@@ -205,6 +223,7 @@ test.each(['123', 'no', 'a: "b" #c\n---\n{{ .Release.Name }}'])(
       priorityClassName: text,
       storage: { className: text },
       admin: { existingSecret: text },
+      members: { existingSecret: text },
       backup: { enabled: true, existingClaim: text, schedule: text },
       tls: { clientIssuer: issuer, memberIssuer: issuer },
       podLabels: { [text]: text },

@@ -36,6 +36,11 @@ rules:
       - data-{{ $name }}-{{ . }}
       {{- end }}
     verbs: [get]
+  # To record that the ensemble has data.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [{{ $name }}-state]
+    verbs: [patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -1,3 +1,4 @@
+{{- $membersSecret := include "tskeeper.membersSecret" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -84,6 +85,10 @@ spec:
             - name: TSKEEPER_SECRET_SETTINGS
               value: /etc/tskeeper-secret/zoo.cfg
             {{- end }}
+            {{- if $membersSecret }}
+            - name: TSKEEPER_MEMBERS_PASSWORD_FILE
+              value: /etc/tskeeper-members/password
+            {{- end }}
             {{- with .Values.environment }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -140,6 +145,12 @@ spec:
               mountPath: /etc/tskeeper
             - name: admin
               mountPath: /etc/tskeeper-admin
+            {{- if $membersSecret }}
+            - name: members-password
+              mountPath: /etc/tskeeper-members
+            {{- end }}
+            - name: ensemble-state
+              mountPath: /etc/tskeeper-state
             - name: temporary
               mountPath: /tmp
             {{- if .Values.tls.clientIssuer.name }}
@@ -182,6 +193,16 @@ spec:
             secretName: {{ include "tskeeper.secret" . | quote }}
             optional: {{ empty .Values.admin.existingSecret }}
             defaultMode: 288
+        {{- with $membersSecret }}
+        - name: members-password
+          secret:
+            secretName: {{ quote . }}
+            defaultMode: 288
+        {{- end }}
+        - name: ensemble-state
+          configMap:
+            name: {{ include "tskeeper.name" . }}-state
+            optional: true
         - name: temporary
           emptyDir: {}
         {{- if .Values.tls.clientIssuer.name }}

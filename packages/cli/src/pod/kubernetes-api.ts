@@ -2,8 +2,9 @@
 
 import { readFileSync } from 'node:fs'
 import { type RequestOptions, request } from 'node:https'
+import { DATA_MARK_KEY } from './data-mark.ts'
 import { type PodStatus, type ReplicaCount } from './membership-decisions.ts'
-import { type PodSettings, podName } from './pod-settings.ts'
+import { type PodSettings, podName, stateConfigMapName } from './pod-settings.ts'
 
 const TIMEOUT_MS = 5000
 /** The chart's Role grants access to this many pods and claims. */
@@ -117,6 +118,12 @@ export async function deletePod(pod: PodSettings, { id, uid, resourceVersion }: 
   await callApi(pod, 'DELETE', podPath(pod, id), JSON.stringify({ preconditions: { uid, resourceVersion } }))
 }
 
+/** Records in the state ConfigMap that the ensemble has data. */
+export async function setDataMark(pod: PodSettings): Promise<void> {
+  const patch = { data: { [DATA_MARK_KEY]: 'true' } }
+  await callApi(pod, 'PATCH', corePath(pod, `configmaps/${stateConfigMapName(pod)}`), JSON.stringify(patch))
+}
+
 function setPath({ namespace, set }: PodSettings): string {
   return `/apis/apps/v1/namespaces/${namespace}/statefulsets/${set}`
 }
@@ -142,7 +149,8 @@ async function callApi<Answer>({ api }: PodSettings, method: string, path: strin
   // Read the token for each request, because Kubernetes rotates it.
   const token = readFileSync(`${api.accountDirectory}/token`, 'utf8').trim()
   const ca = readFileSync(`${api.accountDirectory}/ca.crt`)
-  const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json', 'content-length': sent.length }
+  const contentType = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json'
+  const headers = { authorization: `Bearer ${token}`, 'content-type': contentType, 'content-length': sent.length }
   const { status, body } = await exchange({ host: api.host, port: api.port, method, path, ca, headers }, sent)
   if (status === 401 || status === 403 || status === 404) throw new Refusal(status, method, path)
   if (status >= 300) throw new Error(`Kubernetes answers ${status} to ${method} ${path}`)

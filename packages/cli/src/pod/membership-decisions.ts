@@ -14,6 +14,8 @@ export interface PodReport {
   readonly id: number
   readonly isServing: boolean
   readonly intent: ShutdownIntent
+  /** `used`: the tree has been restored, or has held clients' data. Null if it is unused and open, or the server has no role. */
+  readonly tree: 'used' | 'awaits restore' | null
   /** The version of the server's configuration; 0 until it has had a leader. */
   readonly version: number
   readonly voters: readonly number[]

@@ -7,13 +7,18 @@
 
 import { randomBytes } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
+import { formatProperty } from '@tskeeper/server/internal/config/index'
 import { generateDigest } from '@tskeeper/server/internal/tools'
 import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
 import { beginAwaitingLeader } from '@tskeeper/storage/directory/quarantine/history-switch'
 import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { readText } from '@tskeeper/storage/disk/text-file'
+import { CommandError } from '../command/command-error.ts'
 import { readPropertiesFile } from '../command/config-values.ts'
+import { nonEmptyOrNull } from '../command/launch-settings.ts'
+import { MEMBER_PASSWORD_KEY } from '../init/inherited-settings.ts'
+import { hasDataMark } from './data-mark.ts'
 import { type PodSettings } from './pod-settings.ts'
 
 export function podConfigPath({ dataDir }: PodSettings): string {
@@ -51,10 +56,13 @@ export function writeInitialMembership(pod: PodSettings, { lines, hasData }: Ini
 }
 
 export function writePodConfig(pod: PodSettings, membersFile: string, password: string): void {
+  const paths = [pod.settingsPath, pod.secretSettingsPath].filter((path) => path !== null)
+  const userTexts = paths.map((path) => readText(readFileSync(path), path).trimEnd())
+  const userSettings = new Map(paths.flatMap((path) => [...(readPropertiesFile(path) ?? [])]))
   const lines = [
-    ...[pod.settingsPath, pod.secretSettingsPath].flatMap((path) =>
-      path === null ? [] : [readText(readFileSync(path), path).trimEnd()],
-    ),
+    ...userTexts,
+    ...membersPasswordLines(pod, userSettings),
+    ...awaitRestoreLines(pod, userSettings),
     `dataDir=${pod.dataDir}`,
     ...(pod.dataLogDir === pod.dataDir ? [] : [`dataLogDir=${pod.dataLogDir}`]),
     'standaloneEnabled=false',
@@ -66,13 +74,44 @@ export function writePodConfig(pod: PodSettings, membersFile: string, password: 
   writeAtomically(`${pod.dataDir}/myid`, `${pod.id}\n`)
 }
 
-/** Returns the Secret's password. If it is missing, as with `helm template`, or empty, the pod generates and stores its own. */
-export function readOrCreatePassword({ passwordPath, dataDir }: PodSettings): string {
-  const shared = existsSync(passwordPath) ? readText(readFileSync(passwordPath), passwordPath).trim() : ''
-  if (shared !== '') return shared
-  const ownPath = `${dataDir}/conf/password`
-  if (!existsSync(ownPath)) writeAtomically(ownPath, randomBytes(24).toString('base64url'))
-  return readFileSync(ownPath, 'utf8')
+/**
+ * The user's own password or JAAS login replaces the Secret. The other `quorum.auth` switches do not, because they are the steps of
+ * a rolling change. A pod never generates this password: the other members would not know it.
+ */
+function membersPasswordLines(pod: PodSettings, userSettings: ReadonlyMap<string, string>): string[] {
+  const path = pod.membersPasswordPath
+  if (path === null) return []
+  if (userSettings.has(MEMBER_PASSWORD_KEY) || userSettings.has('quorum.auth.enableSasl')) return []
+  if (pod.properties.has(`zookeeper.${MEMBER_PASSWORD_KEY}`)) return []
+  const password = readSecretFile(path)
+  if (password === '')
+    throw new CommandError(
+      `${path} is missing or empty. Give the members' Secret the key "password", with a value such as the output of openssl rand -hex 20`,
+    )
+  return [formatProperty(MEMBER_PASSWORD_KEY, password)]
+}
+
+/** The user's own value overrides the mark. An empty value counts as not set. */
+function awaitRestoreLines(pod: PodSettings, userSettings: ReadonlyMap<string, string>): string[] {
+  if (nonEmptyOrNull(userSettings.get('awaitRestore')) !== null) return []
+  return hasDataMark(pod) ? ['awaitRestore=true'] : []
+}
+
+/** The file with the superuser's password: the Secret's, or the pod's own if that is missing, as with `helm template`, or empty. */
+export function superPasswordPath({ passwordPath, dataDir }: PodSettings): string {
+  return readSecretFile(passwordPath) === '' ? `${dataDir}/conf/password` : passwordPath
+}
+
+/** Returns the superuser's password. Without one in the Secret, the pod generates and stores its own. */
+export function readOrCreatePassword(pod: PodSettings): string {
+  const path = superPasswordPath(pod)
+  if (!existsSync(path)) writeAtomically(path, randomBytes(24).toString('base64url'))
+  return readSecretFile(path)
+}
+
+/** Returns an empty text if the file is missing. */
+function readSecretFile(path: string): string {
+  return existsSync(path) ? readText(readFileSync(path), path).trim() : ''
 }
 
 /** Writes atomically, because a pod can be killed at any time. Only the owner may read the file, which can hold secrets. */

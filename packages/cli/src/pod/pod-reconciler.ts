@@ -4,12 +4,14 @@ import { lookup } from 'node:dns/promises'
 import { existsSync } from 'node:fs'
 import { connect, silentLogger } from '@tskeeper/client'
 import { messageOf } from '@tskeeper/protocol/basics'
+import { awaitedRestoreAdvice, hasDataMark } from './data-mark.ts'
 import {
   deletePod,
   isPodTerminating,
   readPodsDuringRollout,
   readReplicaCount,
   readServerIdsWithVolumes,
+  setDataMark,
 } from './kubernetes-api.ts'
 import {
   decideBootstrap,
@@ -22,7 +24,7 @@ import {
   type ShutdownIntent,
   type StatefulSetView,
 } from './membership-decisions.ts'
-import { type InitialMembership, initializeMarkerPath } from './pod-files.ts'
+import { type InitialMembership, initializeMarkerPath, superPasswordPath } from './pod-files.ts'
 import { fetchPodReports, serveEmptyDiskReport } from './pod-reports.ts'
 import { idsUpTo, type PodSettings, podClientPort, podHostName, podName, podServerLine } from './pod-settings.ts'
 
@@ -151,6 +153,7 @@ export class PodReconciler {
     // Read the intent once, so that a termination signal during this step takes effect only in the next step.
     const { intent } = this
     const view = await this.observe(intent !== 'stay')
+    await this.watchTree(view)
     if (intent !== 'stay') {
       const reason = reasonToDelayShutdown(view, performance.now() - this.servedAtMs < ELECTION_MS)
       const next = nextShutdownIntent(intent, reason === null)
@@ -161,6 +164,20 @@ export class PodReconciler {
     const change = nextReconfig(view, this.intent)
     if (change !== null) await this.reconfigure(change, password)
     return false
+  }
+
+  /** Sets the data mark if it is due, or explains why the server awaits a restore. A failed mark stops nothing. */
+  private async watchTree({ id, size, reports }: StatefulSetView): Promise<void> {
+    const { pod } = this
+    // Another request to an API server that does not answer would only delay this pod's other decisions.
+    if (typeof size !== 'number') return
+    const tree = reports.find((report) => report.id === id)?.tree
+    if (tree === 'used' && !hasDataMark(pod))
+      await this.attempt('Cannot record that the ensemble has data, so it would start empty after losing all volumes', () =>
+        setDataMark(pod),
+      )
+    if (tree === 'awaits restore' && size > 0)
+      this.tell('The ensemble awaits a restore', awaitedRestoreAdvice(pod, size, superPasswordPath(pod)))
   }
 
   /** Sends the reconfiguration through this pod's own server, because the others may have a different password. */

@@ -48,8 +48,8 @@ async function readReport(pod: PodSettings, id: number): Promise<PodReport | nul
 /** Returns null if the wrong server answered: a cached DNS entry may point to another pod that now has the address. */
 export function parsePodReport(pod: PodSettings, id: number, fields: Readonly<Record<string, unknown>>): PodReport | null {
   if (fields['empty_disk_of'] === podHostName(pod, id))
-    return { id, isServing: false, intent: 'stay', version: 0, voters: [], podVoters: [], lines: [] }
-  const { server_id: serverId, membership: text, reason, intent } = fields
+    return { id, isServing: false, intent: 'stay', tree: null, version: 0, voters: [], podVoters: [], lines: [] }
+  const { server_id: serverId, membership: text, reason, intent, tree } = fields
   if (serverId !== id || typeof text !== 'string') return null
   const membership = parseMembershipText(text, true)
   const voters = [...membership.members.values()].filter(({ role }) => role === 'participant')
@@ -59,6 +59,7 @@ export function parsePodReport(pod: PodSettings, id: number, fields: Readonly<Re
     id,
     isServing: reason === null,
     intent: intent === 'wait' || intent === 'go' ? intent : 'stay',
+    tree: tree === 'used' || tree === 'awaits restore' ? tree : null,
     version: membership.version,
     voters: voters.map((voter) => voter.id),
     podVoters: podVoters.map((voter) => voter.id),

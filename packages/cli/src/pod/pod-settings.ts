@@ -1,3 +1,4 @@
+import { parseLaunchArguments } from '@tskeeper/server/internal/config/index'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 
@@ -17,7 +18,13 @@ export interface PodSettings {
   readonly settingsPath: string
   /** More lines of `zoo.cfg`, from a Secret. */
   readonly secretSettingsPath: string | null
+  /** The server's `-D` flags. */
+  readonly properties: ReadonlyMap<string, string>
   readonly passwordPath: string
+  /** The file with the password that the members share; null if the chart gives them none. */
+  readonly membersPasswordPath: string | null
+  /** The directory in which the state ConfigMap is mounted. */
+  readonly stateDirectory: string
   /** The client address at the end of each `server.N` line. */
   readonly clientAddress: string
   readonly adminPort: number
@@ -60,7 +67,10 @@ export function readPodSettings({ variables }: Pick<Environment, 'variables'>): 
     dataLogDir: text('ZOO_DATA_LOG_DIR', dataDir),
     settingsPath: text('TSKEEPER_SETTINGS', '/etc/tskeeper/zoo.cfg'),
     secretSettingsPath: variables['TSKEEPER_SECRET_SETTINGS'] || null,
+    properties: parseLaunchArguments([], variables).properties,
     passwordPath: text('TSKEEPER_PASSWORD_FILE', '/etc/tskeeper-admin/password'),
+    membersPasswordPath: variables['TSKEEPER_MEMBERS_PASSWORD_FILE'] || null,
+    stateDirectory: text('TSKEEPER_STATE_DIR', '/etc/tskeeper-state'),
     clientAddress: text('TSKEEPER_CLIENT_ADDRESS', '0.0.0.0:2181'),
     adminPort: port('TSKEEPER_ADMIN_PORT', '8080'),
     api: {
@@ -74,6 +84,10 @@ export function readPodSettings({ variables }: Pick<Environment, 'variables'>): 
 /** Server ids start at 1, and pod ordinals at 0. */
 export function podName({ set }: PodSettings, id: number): string {
   return `${set}-${id - 1}`
+}
+
+export function stateConfigMapName({ set }: PodSettings): string {
+  return `${set}-state`
 }
 
 export function podHostName(pod: PodSettings, id: number): string {

@@ -29,6 +29,7 @@ const VARIABLES = {
   TSKEEPER_SETTINGS: join(FOLDER, 'settings'),
   TSKEEPER_PASSWORD_FILE: join(FOLDER, 'password'),
   TSKEEPER_ACCOUNT_DIR: FOLDER,
+  TSKEEPER_STATE_DIR: join(FOLDER, 'state'),
   KUBERNETES_SERVICE_HOST: '127.0.0.1',
 }
 
@@ -60,12 +61,14 @@ test('a report is accepted only from the expected server of this set, and lists 
     id: 2,
     isServing: true,
     intent: 'stay',
+    tree: null,
     version: 0x100000005,
     voters: [1, 2, 9],
     podVoters: [1, 2],
     lines,
   })
-  expect(parsePodReport(pod, 2, { ...fields, reason: 'no leader', intent: 'go' })).toMatchObject({
+  expect(parsePodReport(pod, 2, { ...fields, reason: 'no leader', intent: 'go', tree: 'used' })).toMatchObject({
+    tree: 'used',
     isServing: false,
     intent: 'go',
   })
@@ -81,7 +84,17 @@ test('a report of an empty disk is accepted only from the expected pod of this s
 })
 
 function report(id: number, changed: Partial<PodReport> = {}): PodReport {
-  return { id, isServing: true, intent: 'stay', version: 1, voters: [1, 2, 3], podVoters: [1, 2, 3], lines: [], ...changed }
+  return {
+    id,
+    isServing: true,
+    intent: 'stay',
+    tree: null,
+    version: 1,
+    voters: [1, 2, 3],
+    podVoters: [1, 2, 3],
+    lines: [],
+    ...changed,
+  }
 }
 
 const NO_QUORUM = 'the other members have no quorum without it. Away or stopping: server 1'

@@ -143,7 +143,16 @@ class Model {
         if (other.process === null || (other !== pod && random.isLikely(this.trouble))) continue
         const { version, voters } = other.disk ?? { version: 0, voters: [] }
         const isServing = version > 0 && this.hasLeader
-        reports.push({ id: other.id, isServing, intent: other.process.intent, version, voters, podVoters: voters, lines: [] })
+        reports.push({
+          id: other.id,
+          isServing,
+          intent: other.process.intent,
+          tree: null,
+          version,
+          voters,
+          podVoters: voters,
+          lines: [],
+        })
       }
       yield
       const view = { id, size, reports } as const
