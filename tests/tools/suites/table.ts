@@ -376,7 +376,7 @@ export const NIGHTLY_SUITES: readonly NightlySuite[] = [
   },
   {
     name: 'Kubernetes',
-    minutes: 23,
+    minutes: 36,
     packages: 'iproute2',
     setUp: 'tests/deployment/operations/install.sh /usr/local/bin helm kubernetes',
     command: 'npm run --silent build && tests/deployment/kubernetes/run.sh',
