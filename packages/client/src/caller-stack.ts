@@ -62,7 +62,7 @@ function resolveLater<T>(resolve: (result: T) => void, result: T): void {
 
 /**
  * Runs library code that handles errors such as `NODE_EXISTS` itself. The calls that it makes before its first `await` capture no stack
- * trace. An error that it passes on gets one from the enclosing public method.
+ * trace, and do not count as the program's in `SessionErrors`. An error that it passes on gets both from the enclosing public method.
  */
 export function expectingErrors<T>(call: () => T): T {
   const wasExpecting = isExpectingErrors

@@ -1,6 +1,6 @@
 import { encodeText, isZooKeeperError, makeUuid, whenAborted, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { ACL_OPTION_RULES, checkRecipeArguments, childNameRule, rules, WAIT_OPTIONS_RULE } from '../argument-rules.ts'
-import { checks, layouts, loggerOf } from '../client-internals.ts'
+import { checks, expectingErrors, layouts, loggerOf } from '../client-internals.ts'
 import { Group } from '../group/group.ts'
 import type { MaintainedNode } from '../group/maintained-node.ts'
 import type { Lease } from '../lock/lease.ts'
@@ -214,7 +214,7 @@ export class Partitioner {
   async #ownShard(shard: string, work: ShardWork, signal: AbortSignal): Promise<void> {
     const lock = new Lock(this.#zk, this.#lockPath(shard), { ...this.#access, data: this.#ownerName })
     for (let failures = 0; !signal.aborted;) {
-      const lease = await lock.acquire({ signal }).catch((error: unknown) => {
+      const lease = await expectingErrors(() => lock.acquire({ signal })).catch((error: unknown) => {
         if (signal.aborted) return null
         throw error
       })

@@ -134,7 +134,7 @@ export class ScheduledJob {
     using shutdown = new Cancellation(this.#zk, `running ${this.path}`, options)
     const lock = new Lock(this.#zk, `${this.path}/lock`, { acl: this.#acl })
     await repeatAcrossSessions(this.#zk, shutdown.signal, async () => {
-      await using lease = await lock.acquire({ signal: shutdown.signal })
+      await using lease = await expectingErrors(() => lock.acquire({ signal: shutdown.signal }))
       return await this.#lead(handler, lease, shutdown.signal)
     }).catch((error: unknown) => {
       logLoopFailure(this.#zk, `running ${this.path}`, error)

@@ -45,7 +45,7 @@ function attemptUnlessAborted<T>(zk: ZooKeeper, signal: AbortSignal, attempt: ()
   if (zk.state !== 'suspended') return unlessAborted(signal, attempt())
   const start = async (): Promise<T> => {
     signal.throwIfAborted()
-    return attempt()
+    return expectingErrors(attempt)
   }
   let withdraw = (): void => {}
   const result = new Promise<T>((resolve) => {
@@ -81,7 +81,8 @@ export async function backOffUntilConnected(zk: ZooKeeper, signal: AbortSignal |
 /** Resolves when the client is connected. Rejects if its session has ended and is not renewed. */
 export async function untilConnected(zk: ZooKeeper, signal: AbortSignal | null): Promise<void> {
   if (zk.state === 'connected') return signal?.throwIfAborted()
-  await unlessAborted(signal, zk.connect(signal === null ? {} : { signal }))
+  const connecting = expectingErrors(() => zk.connect(signal === null ? {} : { signal }))
+  await unlessAborted(signal, connecting)
 }
 
 /** Whether the session is over, and no other has begun. */

@@ -6,7 +6,7 @@
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { failureReasonText, type Rule, rules } from '../../argument-rules.ts'
-import { checks, loggerOf } from '../../client-internals.ts'
+import { checks, expectingErrors, loggerOf } from '../../client-internals.ts'
 import { nodeNameOf } from '../../nodes/directory.ts'
 import { handlerBackoffMs, repeatAcrossSessions } from '../../session/background-loop.ts'
 import { Cancellation, pause, unlessAborted, untilAborted } from '../../session/cancellation.ts'
@@ -387,7 +387,7 @@ export class Consumer<T> implements ConsumerSlots {
   /** Schedules the next attempt. Without a delay, moves the job to `failed`. */
   #retry(slot: Slot, cause: unknown, delayMs: number | null): Promise<void> {
     const reason = failureReasonText(cause)
-    const moving = delayMs === null ? slot.entry.fail({ reason }) : slot.entry.retry({ delayMs, reason })
+    const moving = expectingErrors(() => (delayMs === null ? slot.entry.fail({ reason }) : slot.entry.retry({ delayMs, reason })))
     return this.#return(slot, this.#putBack(slot, moving, delayMs ?? 0, true))
   }
 
