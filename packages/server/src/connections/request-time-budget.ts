@@ -135,7 +135,10 @@ export class RequestTimeBudget {
   }
 }
 
-/** Whether the operation is quick: its cost depends on the length of request and reply, not on the size of the tree. */
+/**
+ * Whether the operation is quick: its cost depends on the length of request and reply, not on the size of the tree. `exists` is not,
+ * because it also carries the reads of queues.
+ */
 function isQuick(op: number): boolean {
-  return op === Op.getData || op === Op.exists || op === Op.setData || op === Op.create || op === Op.create2 || op === Op.delete
+  return op === Op.getData || op === Op.setData || op === Op.create || op === Op.create2 || op === Op.delete
 }

@@ -1,3 +1,4 @@
+import { QUEUE_MARKER } from '@tskeeper/protocol/queues'
 import { ByteWriter, Op, writeMultiRequest } from '@tskeeper/protocol/server'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { ReadHandler } from '../../src/requests/read-handler.ts'
@@ -6,6 +7,7 @@ import {
   createRequest,
   existsRequest,
   liftWriteBudget,
+  readRequest,
   setDataRequest,
   type VirtualClient,
   VirtualServer,
@@ -22,6 +24,15 @@ function countRequest(xid: number): Uint8Array {
   const out = new ByteWriter()
   out.writeBytes(bareRequest(xid, Op.getAllChildrenNumber))
   out.writeString('/')
+  return out.toBytes()
+}
+
+function queueReadRequest(xid: number): Uint8Array {
+  const out = new ByteWriter()
+  out.writeBytes(existsRequest(xid, '/a/entries'))
+  out.writeInt(QUEUE_MARKER)
+  out.writeInt(1000)
+  out.writeString('{}')
   return out.toBytes()
 }
 
@@ -71,9 +82,15 @@ test('a connection with many slow requests yields after three milliseconds, and 
   expect([xidsOf(busy), busy.isRead]).toEqual([upTo(19, 4), true])
 })
 
+test('the reads of queues are slow requests, whatever the length of their replies', () => {
+  readsTake(1)
+  busy.send(...upTo(20).map(queueReadRequest))
+  expect(xidsOf(busy)).toEqual([1, 2, 3])
+})
+
 test('consecutive full chunks of quick requests share one time budget', () => {
   readsTake(1 / 512)
-  for (const first of [1, 1001, 2001]) busy.send(...upTo(1000, first).map((xid) => existsRequest(xid, '/a')))
+  for (const first of [1, 1001, 2001]) busy.send(...upTo(1000, first).map((xid) => readRequest(xid, Op.getData, '/a')))
   expect(xidsOf(busy)).toEqual(upTo(3 * 512))
   server.settle()
   expect(xidsOf(busy)).toEqual(upTo(3000 - 3 * 512, 3 * 512 + 1))
