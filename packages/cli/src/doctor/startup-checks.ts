@@ -47,7 +47,7 @@ export function jvmFlagSourceFindings({ problem, sourceNote, debianNote }: Syste
 /** What the container's entry point would say about this file and doctor's variables. */
 export function containerFindings(path: string, environment: Environment): Finding[] {
   const { error = null, warning = null } = checkMountedConfig(path, environment) ?? {}
-  const remedy = 'Add the settings to the file before you restart the container.'
+  const remedy = 'Correct the file or the variables before you restart the container.'
   return [
     ...(error === null ? [] : [findingFactory('error', 'The container exits at its next start.', remedy)(error)]),
     ...(warning === null ? [] : [findingFactory('warning', 'The server does not grant this access.', remedy)(warning)]),

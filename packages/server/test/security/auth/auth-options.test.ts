@@ -23,13 +23,13 @@ test('by default digest uses SHA1, there is no superuser, and authentication is 
   })
 })
 
-test('the digest scheme is disabled if its setting has any value other than true', () => {
+test('the digest scheme is disabled if its setting is neither true nor empty', () => {
   for (const [value, isEnabled] of [
     ['true', true],
     ['TRUE', true],
     ['false', false],
     ['yes', false],
-    ['', false],
+    ['', true],
   ] as const) {
     expect(read({ 'DigestAuthenticationProvider.enabled': value }).isDigestAuthEnabled).toBe(isEnabled)
   }
