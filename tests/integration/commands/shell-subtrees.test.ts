@@ -199,6 +199,23 @@ test('setAcl pins only the container that it names, and warns if the pin is refu
   expect(await client.exists('/full')).toMatchObject({ aversion: 2 })
 })
 
+test.each(['deleteall /q', 'export /q', 'cp -r -c /q /copy', 'mv /q /moved', 'setAcl -R /q world:anyone:cdrwa'])(
+  'the pin from an earlier ACL does not stop %s',
+  async (line) => {
+    await using server = await ServerFixture.start()
+    await using former = await shellOf(server, [
+      'addauth digest former:secret',
+      'create -c /q',
+      'create /q/job',
+      'setAcl /q auth::cdrwa',
+      'setAcl /q world:anyone:cdrwa',
+    ])
+    expect(await former.enter('set /q/_tskeeper_pin x')).toMatchObject({ exitCode: 1 })
+    await using stage = await shellOf(server)
+    expect(await stage.enter(line)).toMatchObject({ err: '', exitCode: 0 })
+  },
+)
+
 test('the shell lists no pin and deletes it with its node, but copies it', async () => {
   await using server = await ServerFixture.start()
   await using stage = await shellOf(server)

@@ -363,6 +363,8 @@ class PlanExecution {
       this.done.set(path, client.lastZxid)
       if (this.done.size % 1000 === 0) this.showProgress()
     } catch (error) {
+      // A read-only pin needs no protection.
+      if (isZooKeeperError(error, 'NO_AUTH') && baseName(path) === PIN_NAME) return
       // Defer NO_AUTH errors, so that one forbidden node, such as /zookeeper/config, does not leave the remaining ones unprotected.
       if (isZooKeeperError(error, 'NO_AUTH')) this.refusal ??= error
       else if (!isZooKeeperError(error) || !CONFLICT_CODES.has(error.code)) throw error

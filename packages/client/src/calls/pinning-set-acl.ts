@@ -4,7 +4,7 @@
 // meanwhile, which keeps their order, and repeats these steps on a new connection. Apache's servers do not report a node's kind, so they
 // cause no pin.
 
-import { aclNeedsPin, childPath, PIN_NAME, UNUSED_VERSION, unpinnedAclWarning } from '@tskeeper/protocol'
+import { aclNeedsPin, childPath, PIN_NAME, READ_ACL, UNUSED_VERSION, unpinnedAclWarning } from '@tskeeper/protocol'
 import { NO_BYTES } from '@tskeeper/protocol/basics'
 import type { SessionSettings } from '../connection/session-settings.ts'
 import { isZooKeeperError, type ZooKeeperError } from '../errors.ts'
@@ -34,13 +34,13 @@ export function setAclOperation(
   options: SetAclOptions,
 ): Operation<SetAclBody, Stat> {
   if (!settings.addsPins || options[WITHOUT_PINS_OPTION] === true || !aclNeedsPin(acl)) return setAcl
-  // The program may change its list before the pin is sent.
-  const pinAcl = acl.map(({ perms, scheme, id }) => ({ perms, scheme, id }))
+  // The program may change its list before the trial is sent.
+  const newAcl = acl.map(({ perms, scheme, id }) => ({ perms, scheme, id }))
   return {
     ...setAcl,
     async prepare(send, { path, serverPath, body }) {
       const node = { path: path ?? '', serverPath }
-      const warning = await pinIfNeeded(send, node, { acl: pinAcl, version: body.version })
+      const warning = await pinIfNeeded(send, node, { acl: newAcl, version: body.version })
       if (warning === null) return
       const warn = options[REFUSED_PIN_OPTION]
       if (warn === undefined) warnOfIncident(settings, 'refused pin', warning, { path })
@@ -55,8 +55,8 @@ async function pinIfNeeded(send: PreparingSender, node: Node, change: SetAclBody
   // If the node is missing or closed, the write reports that itself.
   const isNeeded = await needsPin(send, node, pin, change).catch(refusalOf)
   if (isNeeded !== true) return null
-  // With the container's old ACL, the pin would stay open to those whom the new one shuts out.
-  const body = { data: NO_BYTES, acl: change.acl, flags: 0, ttlMs: null }
+  // The pin outlives this ACL. Read-only, it gives former owners no rights, and does not stop later ones from walking the subtree.
+  const body = { data: NO_BYTES, acl: READ_ACL, flags: 0, ttlMs: null }
   const refusal = await send(create2, pin, body).then(() => null, refusalOf)
   if (refusal === null || refusal.code === 'NODE_EXISTS' || refusal.code === 'NO_NODE') return null
   return `${unpinnedAclWarning(node.path, refusal.code)}: ${pinAdvice(refusal)}, and set the ACL again`

@@ -16,13 +16,18 @@ import { describeNode, exists, getEphemerals, sync } from '../operations/read-op
 import type { FoundNode } from '../recipe-hooks.ts'
 import { writeOpsOf } from './write-tracker.ts'
 
+/** A `plain create` makes a node that is no container, or fails. Either way, `prepare` comes to the same result before it as after it. */
+type Change = 'plain create' | 'other'
+
+const PLAIN_CREATES: ReadonlySet<number> = new Set([Op.create, Op.create2, Op.createTTL])
+
 /** The checks of guarded writes on one connection. */
 export class WriteGuards {
   readonly #connection: Connection
   readonly #onChecked: () => void
   #pendingCount = 0
   /** The nodes that the held writes create, delete or give an ACL. Null once no further check may join the pending ones. */
-  #changing: Set<string> | null = null
+  #changing: Map<string, Change> | null = null
 
   /** `onChecked` is called when the requests that `admit` has held back can be sent. */
   constructor(connection: Connection, onChecked: () => void) {
@@ -50,13 +55,16 @@ export class WriteGuards {
     const isDue = (guard !== null || operation.prepare !== undefined) && request.passedGuards !== this
     if (this.#pendingCount === 0) {
       if (!isDue) return true
-      this.#changing = new Set()
+      this.#changing = new Map()
     }
     // Batch guard checks into one round trip, but never send a check ahead of an earlier request that may change its result.
-    if (isDue && this.#mayChange((guard ?? request).serverPath)) this.#changing = null
+    if (isDue && this.#mayChangeResult(request)) this.#changing = null
     if (this.#changing === null || !operation.isWrite) return false
-    for (const { op, serverPath } of writeOpsOf(operation.op, request.serverPath, request.body))
-      if (op !== Op.setData && op !== Op.check) this.#changing.add(serverPath)
+    for (const { op, serverPath } of writeOpsOf(operation.op, request.serverPath, request.body)) {
+      if (op === Op.setData || op === Op.check) continue
+      const isPlainCreate = PLAIN_CREATES.has(op) && !this.#changing.has(serverPath)
+      this.#changing.set(serverPath, isPlainCreate ? 'plain create' : 'other')
+    }
     if (!isDue) return false
     this.#pendingCount += 1
     this.pass(request)
@@ -93,9 +101,14 @@ export class WriteGuards {
     if (this.#pendingCount === 0 && this.#connection.isOpen) this.#onChecked()
   }
 
-  #mayChange(serverPath: string): boolean {
+  #mayChangeResult({ guard, serverPath }: AnyRequest): boolean {
+    const changes = this.#changesOf(guard?.serverPath ?? serverPath)
+    return guard === null ? changes.includes('other') : changes.length > 0
+  }
+
+  #changesOf(serverPath: string): Change[] {
     // Also match the path without its sequence number, which is how a sequential create names it.
-    return [serverPath, serverPath.replace(/\d{10}$/, '')].some((path) => this.#changing?.has(path) === true)
+    return [serverPath, serverPath.replace(/\d{10}$/, '')].flatMap((path) => this.#changing?.get(path) ?? [])
   }
 
   #check(request: AnyRequest, guard: WriteGuardWithServerPath): void {

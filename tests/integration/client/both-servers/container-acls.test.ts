@@ -1,9 +1,11 @@
 // A container keeps the ACL that our client gives it.
 
-import { type Acl, CREATOR_ALL_ACL, OPEN_ACL, Perm, retries, type ZooKeeper } from '@tskeeper/client'
+import { type Acl, CREATOR_ALL_ACL, OPEN_ACL, Perm, READ_ACL, retries, type ZooKeeper } from '@tskeeper/client'
+import { Connection } from '@tskeeper/client/internal/connection/connection'
+import { Op } from '@tskeeper/protocol'
 import { FifoQueue, Lock } from '@tskeeper/recipes'
 import * as fc from 'fast-check'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { Opcode, until, World } from '../../../../packages/recipes/test/support/world.ts'
 import { RecordingLogger } from '../../../support/recording-logger.ts'
 
@@ -87,12 +89,25 @@ test("the directories of a lock and a queue outlast the servers' sweeps with the
   await (await queue.take()).acknowledge()
 })
 
-test('the pin precedes an ACL that would forbid it, gets that ACL, and precedes close', async () => {
+test('the checks of many new nodes share their round trips, and still find an existing container', async () => {
+  await using stage = await World.start(OUR_SERVER)
+  const zk = await stage.client()
+  await zk.create('/7', '', { mode: 'container' })
+  const paths = Array.from({ length: 20 }, (_, index) => `/${index}`)
+  const sent = vi.spyOn(Connection.prototype, 'send')
+  await Promise.all(paths.flatMap((path) => [zk.create(path).catch(() => undefined), zk.setAcl(path, NO_WRITE)]))
+  const ops = sent.mock.calls.map(([request]) => request.operation.op)
+  sent.mockRestore()
+  expect(ops.lastIndexOf(Op.sync)).toBeLessThan(ops.indexOf(Op.setACL))
+  expect(await Promise.all(paths.map((path) => isPinned(zk, path)))).toEqual(paths.map((path) => path === '/7'))
+})
+
+test('the pin precedes an ACL that would forbid it, is read-only, and precedes close', async () => {
   await using stage = await World.start(OUR_SERVER)
   const zk = await stage.client()
   await zk.create('/a', '', { mode: 'container' })
   await Promise.all([zk.setAcl('/a', NO_CREATE), zk.close()])
-  expect((await (await stage.client()).getAcl(`/a/${PIN}`)).acl).toEqual(NO_CREATE)
+  expect((await (await stage.client()).getAcl(`/a/${PIN}`)).acl).toEqual(READ_ACL)
 })
 
 test('after a refused pin the ACL is set with a warning, and a later call adds the pin', async () => {

@@ -24,6 +24,7 @@ import {
   Op,
   PIN_NAME,
   parentPath,
+  READ_ACL,
   readCreateResponse,
   readMultiResponse,
   UNUSED_VERSION,
@@ -156,7 +157,7 @@ export class TreeEditor {
     const node = tree.findPath(path)
     if (node === 0 || tree.nodes.kind(node) !== NodeField.KIND_CONTAINER) return null
     if (version !== -1 && version !== tree.nodes.getInt(node, NodeField.AVERSION)) return null
-    const pin = { path: childPath(path, PIN_NAME), data: new Uint8Array(0), acl, flags: CreateMode.persistent }
+    const pin = { path: childPath(path, PIN_NAME), data: new Uint8Array(0), acl: READ_ACL, flags: CreateMode.persistent }
     if (tree.findPath(pin.path) !== 0) return null
     const trial = await this.sendRequest(editor, Op.setACL, (out) =>
       writeSetAclRequest(out, { path, acl, version: UNUSED_VERSION }),
