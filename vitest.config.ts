@@ -1,25 +1,8 @@
 // Each project is one suite. Without `--project`, Vitest runs the groups of `npm run test:all`. docs/internals/checks.md describes the others.
 
-import { existsSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { posix } from 'node:path'
 import { defaultExclude, defineConfig, type TestProjectInlineConfiguration, type TestUserConfig } from 'vitest/config'
 import { parseCLI } from 'vitest/node'
-
-/**
- * The packages are tested as they are compiled: Node then loads and optimises them as it does for users. What Vitest compiles itself gets a
- * getter for each import, and the tests of the simulator take twice the time. The console's page is only ever bundled, and stays as it is.
- */
-const compiledPackages = {
-  name: 'compiled-packages',
-  enforce: 'pre' as const,
-  resolveId(id: string, importer?: string): string | null {
-    if (importer === undefined || !id.startsWith('.')) return null
-    const source = /^(.*\/packages\/[^/]+)\/src\/(.*)\.ts$/.exec(posix.join(posix.dirname(importer), id))
-    const compiled = source === null ? '' : `${source[1]}/dist/${source[2]}.js`
-    return existsSync(compiled) ? compiled : null
-  },
-}
 
 /** Their subjects do not exist on Windows: shell scripts, named pipes, and the start of a container or a pod. */
 const POSIX_TESTS = [
@@ -29,7 +12,7 @@ const POSIX_TESTS = [
   'tests/integration/protocol/{host-troubles,idle-server}.test.ts',
 ]
 
-const COMPILE = 'tests/support/compile.ts'
+const BUILD = 'tests/support/build.ts'
 const PACK = 'tests/support/pack.ts'
 const APACHE_SERVER = 'tests/support/apache-server.ts'
 const FIXED_DRAWS = ['--import', new URL('tests/support/fixed-draws.mjs', import.meta.url).href]
@@ -62,6 +45,9 @@ const COMMON: Settings = {
 /** These tests wait for servers and processes: with no more workers than cores, the cores would be idle for a third of the time. */
 const WITH_SERVERS: Settings = { ...COMMON, ...timeouts(2), maxWorkers: availableParallelism() + 2 }
 
+/** For tests that only run the sources. */
+const WITHOUT_BUILD: Settings = { globalSetup: [] }
+
 /** All tests that no other group names. */
 const UNIT = ['packages/*/test/**/*.test.ts', 'tests/unit/**/*.test.ts']
 /** These compute for seconds without a pause, which would starve the real servers of other tests. */
@@ -69,7 +55,7 @@ const SIMULATIONS = [
   '{packages/simulator/test,tests/simulated}/**/*.test.ts',
   'packages/client/test/**/{delete-tree,hostile-server,types}.test.ts',
   'packages/core/test/**/{backup,memory-compaction,fuzzy-snapshot,long-transaction,session-end}.test.ts',
-  'packages/server/test/**/{changed-directory,container-reaper,corrupt-files,incremental-*,long-*,local-history,request-memory,write-budget}.test.ts',
+  'packages/server/test/**/{changed-directory,container-reaper,corrupt-files,history-monitor,incremental-*,long-*,local-history,request-memory,write-budget}.test.ts',
   'packages/storage/test/log/txn-log-crash.test.ts',
   'tests/integration/protocol/parser-fuzz.test.ts',
 ]
@@ -79,24 +65,25 @@ const LESSONS = ['packages/playground/test/**/*.test.ts']
 const INTEGRATION = [
   '{examples,tests/integration}/**/*.test.ts',
   'packages/{bench,recipes,testing}/test/**/*.test.ts',
-  'packages/cli/test/pod/*.test.ts',
+  'packages/cli/test/{backup/verify,pod/*,tools/digest}.test.ts',
   'packages/server/test/{connections/threads,runtime/node,security/tls}/*.test.ts',
   'packages/storage/test/disk/node-file-lock.test.ts',
-  'tests/unit/{suite-parts,suite-shell,test-scripts}.test.ts',
+  'tests/unit/{command-docs,commands,suite-parts,suite-shell,test-scripts}.test.ts',
 ]
 
 /** The groups of `npm run test:all`. They take turns, and the quickest comes first. */
 export const GROUPS: Readonly<Record<string, Settings>> = {
   unit: {
     ...COMMON,
+    ...WITHOUT_BUILD,
     include: UNIT,
     exclude: [...EXCLUDED, ...SIMULATIONS, ...INTEGRATION, ...LESSONS],
   },
-  simulation: { ...COMMON, include: SIMULATIONS },
+  simulation: { ...COMMON, ...WITHOUT_BUILD, include: SIMULATIONS },
   integration: { ...WITH_SERVERS, include: INTEGRATION, exclude: [...EXCLUDED, ...SIMULATIONS] },
 }
 
-/** What `npm test` runs of each group, in three minutes on two cores: every package, and each main guarantee once. */
+/** What `npm test` runs of each group, in under two minutes on two cores: every package, and each main guarantee once. */
 const QUICK: Readonly<Record<string, string[]>> = {
   unit: UNIT,
   simulation: [
@@ -104,15 +91,13 @@ const QUICK: Readonly<Record<string, string[]>> = {
     'tests/simulated/server/{failover,session-end}.test.ts',
   ],
   integration: [
-    'packages/bench/test/command-line.test.ts',
-    'packages/recipes/test/{every-recipe,lock/lock,queue/consumer}.test.ts',
+    'packages/recipes/test/{every-recipe,lock/lock}.test.ts',
     'packages/testing/test/start-server.test.ts',
     'tests/integration/ensemble/ensemble.test.ts',
-    'tests/integration/protocol/{durability,system-calls,data-formats,ordering,sessions,watches,multi}.test.ts',
+    'tests/integration/protocol/{durability,system-calls,released-data,ordering,sessions,watches,multi}.test.ts',
     'tests/integration/security/access-matrix.test.ts',
     'tests/integration/client/both-servers/operations.test.ts',
-    'tests/integration/commands/{npm-start,script-commands}.test.ts',
-    'tests/integration/protocol/tracing.test.ts',
+    'tests/integration/commands/{bundle-imports,npm-start}.test.ts',
   ],
 }
 
@@ -128,7 +113,7 @@ function filesOfMode(project: string, { exclude = [] }: Settings): Settings {
 
 function recipesAgainst(line: '3.4' | '3.5'): Settings {
   const include = ['packages/recipes/test/every-recipe.test.ts']
-  return { ...WITH_SERVERS, include, globalSetup: [COMPILE, APACHE_SERVER], env: { TSKEEPER_TEST_RELEASE: line } }
+  return { ...WITH_SERVERS, include, globalSetup: [BUILD, APACHE_SERVER], env: { TSKEEPER_TEST_RELEASE: line } }
 }
 
 function testsIn(folder: string): string[] {
@@ -141,35 +126,35 @@ export const PROJECTS: Readonly<Record<string, Settings>> = {
   applications: { include: testsIn('compat/applications'), fileParallelism: false, ...timeouts(20) },
   'bad-day': {
     include: ['tests/faults/drill/bad-day.test.ts'],
-    globalSetup: [COMPILE, 'tests/compat/upgrade/previous-release.ts'],
+    globalSetup: [BUILD, 'tests/compat/upgrade/previous-release.ts'],
     ...timeouts(60),
   },
   client: { include: testsIn('faults/client'), fileParallelism: false, ...timeouts(60) },
   'client-apache': {
     ...WITH_SERVERS,
     include: ['tests/integration/client/both-servers/*.test.ts', 'packages/recipes/test/**/*.test.ts'],
-    globalSetup: [COMPILE, APACHE_SERVER],
+    globalSetup: [BUILD, APACHE_SERVER],
     env: { TSKEEPER_TARGET: 'apache' },
   },
   // Each test continues from the state that the previous one left.
   console: { include: testsIn('browser/console'), bail: 1, ...timeouts(5) },
   drill: { include: ['tests/faults/drill/drill.test.ts'], ...timeouts(20) },
   // The Dockerfile has its own build.
-  image: { include: testsIn('deployment/image'), globalSetup: [], ...timeouts(2) },
+  image: { include: testsIn('deployment/image'), ...WITHOUT_BUILD, ...timeouts(2) },
   kerberos: { include: testsIn('compat/kerberos'), fileParallelism: false, ...timeouts(5) },
   // `run.sh` in that folder provides the tools and the namespaces.
   kubernetes: { include: testsIn('deployment/kubernetes'), ...timeouts(30, 5) },
-  lessons: { ...COMMON, include: LESSONS },
+  lessons: { ...COMMON, ...WITHOUT_BUILD, include: LESSONS },
   'old-servers-3.4': recipesAgainst('3.4'),
   'old-servers-3.5': recipesAgainst('3.5'),
-  operations: { include: testsIn('deployment/operations'), globalSetup: [COMPILE, PACK], ...timeouts(2) },
+  operations: { include: testsIn('deployment/operations'), globalSetup: [PACK], ...timeouts(2) },
   playground: { include: testsIn('browser/playground'), ...timeouts(3) },
-  release: { include: testsIn('deployment/release'), globalSetup: [COMPILE, PACK], ...timeouts(1) },
+  release: { include: testsIn('deployment/release'), globalSetup: [PACK], ...timeouts(1) },
   runtimes: { include: testsIn('deployment/runtimes'), ...timeouts(1, 10) },
   site: { include: testsIn('browser/site'), ...timeouts(10) },
   upgrade: {
     include: testsIn('compat/upgrade'),
-    globalSetup: [COMPILE, 'tests/compat/upgrade/previous-release.ts'],
+    globalSetup: [BUILD, 'tests/compat/upgrade/previous-release.ts'],
     fileParallelism: false,
     ...timeouts(30),
   },
@@ -178,14 +163,14 @@ export const PROJECTS: Readonly<Record<string, Settings>> = {
 const test: TestUserConfig = {
   project: Object.keys(GROUPS),
   projects: Object.entries(PROJECTS).map(([name, settings], index) => ({
-    plugins: [compiledPackages],
     test: {
       name,
-      globalSetup: [COMPILE],
+      globalSetup: [BUILD],
       execArgv: FIXED_DRAWS,
       // Otherwise the start of one test erases the recorded calls of those that run beside it.
       clearMocks: false,
-      server: { deps: { external: [/\/packages\/[^/]+\/dist\//, /\/dist\/recipes\//] } },
+      // Node runs the sources itself. With Vite's runner, each import would get a getter, and the simulator would take twice the time.
+      experimental: { viteModuleRunner: false, nodeLoader: false },
       // Not threads: a process that another thread starts has, until it runs its program, all the ports that are open here, and a
       // server that a test starts again finds its own port taken.
       pool: 'forks',

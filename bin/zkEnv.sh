@@ -29,10 +29,10 @@ if [ -z "${BASH_VERSION:-}" ] && { [ -f "$ZOOCFGDIR/zookeeper-env.sh" ] || [ -f 
   exec bash "$script" "$@"
 fi
 
-# The program is beside this directory where it was installed, and in its package in a checkout.
+# The program is beside this directory in the archive, and in dist in a checkout or the npm package.
 tskeeper_find_program() {
   TSKEEPER_MAIN=$ZOOBINDIR/../bundle/main.js
-  [ -f "$TSKEEPER_MAIN" ] || TSKEEPER_MAIN=$ZOOBINDIR/../packages/cli/dist/bundle/main.js
+  [ -f "$TSKEEPER_MAIN" ] || TSKEEPER_MAIN=$ZOOBINDIR/../dist/bundle/main.js
   if [ ! -f "$TSKEEPER_MAIN" ]; then
     echo "$TSKEEPER_MAIN is missing: run npm ci first" >&2
     exit 1

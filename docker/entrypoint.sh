@@ -23,7 +23,7 @@ esac
 
 # The program of a checkout, of an archive, or of the image.
 here=$(dirname -- "$0")
-for program in "$here/../packages/cli/dist/bundle/main.js" "$here/../bundle/main.js" /opt/tskeeper/bundle/main.js; do
+for program in "$here/../dist/bundle/main.js" "$here/../bundle/main.js" /opt/tskeeper/bundle/main.js; do
   [ ! -f "$program" ] || break
 done
 if [ ! -f "$program" ]; then

@@ -3,17 +3,19 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { configFromProperties, nodeRuntime, silentLogger, startServer } from '@tskeeper/server'
+import { configFromProperties, nodeRuntime, silentLogger, startServer } from 'tskeeper/server'
 
 const directory = mkdtempSync(join(tmpdir(), 'tskeeper-example-'))
 const runtime = nodeRuntime()
+// The keys are those of zoo.cfg. Port 0 is any free port.
 const properties = new Map([
   ['dataDir', directory],
+  ['clientPort', '0'],
+  ['clientPortAddress', '127.0.0.1'],
   ['admin.enableServer', 'false'],
 ])
 const sources = { disk: runtime.disk, logger: silentLogger, workingDirectory: directory, properties: new Map() }
-// The keys are those of zoo.cfg. Port 0, any free port, cannot be set there, so it is set afterwards.
-const config = { ...configFromProperties(properties, sources), clientPort: 0, clientPortAddress: '127.0.0.1' }
+const config = configFromProperties(properties, sources)
 const server = await startServer(config, { runtime, logger: silentLogger })
 console.log(`serving on 127.0.0.1:${server.clientPort}`)
 await server.stop()

@@ -3,12 +3,15 @@
 // The site has every file that a reader can reach from the README. Its generator is VitePress, which is installed in site/.
 
 import { execSync } from 'node:child_process'
+import { once } from 'node:events'
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { dirname, join, posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { context } from 'esbuild'
-import { readCommandLine, UsageError } from '../packages/bench/src/command-line.ts'
-import { playgroundPage } from './bundle-playground.ts'
+import { readCommandLine, UsageError } from '@tskeeper/harness/command-line'
+import sirv from 'sirv'
+import { playgroundPage } from './build/playground-page.ts'
 import { linksOf, reachableFrom, replaceLinks } from './manual.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
@@ -47,12 +50,12 @@ console.log(SITE)
 if (address !== null) console.log(address)
 
 async function serve(wantedPort: string | undefined): Promise<string> {
-  mkdirSync(SITE, { recursive: true })
-  const settings = { servedir: SITE, host: '127.0.0.1', ...(wantedPort !== undefined && { port: Number(wantedPort) }) }
-  const { port } = await (await context({}))
-    .serve(settings)
-    .catch((error: Error) => fail(`${error.message}. Choose another --port`))
-  return `http://127.0.0.1:${port}/`
+  // `dev` looks each file up when it is requested, because the site is built later.
+  const server = createServer(sirv(SITE, { dev: true })).listen(Number(wantedPort ?? 0), '127.0.0.1')
+  await once(server, 'listening').catch((error: Error) =>
+    fail(`The port ${wantedPort} cannot be used: ${error.message}. Choose another --port`),
+  )
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}/`
 }
 
 function fail(message: string): never {

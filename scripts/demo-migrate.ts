@@ -2,7 +2,7 @@
 //
 // Needs Apache's server (Debian package zookeeper) and Java. Exit code 0 only if nothing was lost and all trees are equal.
 
-import { integerAtLeast, numberOption, readCommandLine } from '../packages/bench/src/command-line.ts'
+import { integerAtLeast, numberOption, readCommandLine } from '@tskeeper/harness/command-line'
 import { judgeHistory } from '../tests/support/ensemble-history.ts'
 import { EnsembleLoad, LOAD_ROOT } from '../tests/support/ensemble-load.ts'
 import { ProcessEnsemble } from '../tests/support/process-ensemble.ts'

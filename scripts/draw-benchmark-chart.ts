@@ -5,7 +5,7 @@
 // A test fails when the chart and the results disagree.
 
 import { readFileSync, writeFileSync } from 'node:fs'
-import { readCommandLine } from '../packages/bench/src/command-line.ts'
+import { readCommandLine } from '@tskeeper/harness/command-line'
 
 /** The rows of the chart, and their labels. They include the rows in which tskeeper gains least. */
 const LABELS: Readonly<Record<string, string>> = {

@@ -20,6 +20,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { parseEnv } from 'node:util'
 import type { ZooKeeper } from '@tskeeper/client'
+import { programOf } from '@tskeeper/harness/server-setup'
 import { ConsoleVisitor } from '../tests/support/console-visitor.ts'
 import { ProcessEnsemble, SUPER_IDENTITY } from '../tests/support/process-ensemble.ts'
 import { withQueueFallback } from '../tests/support/queue-fallback.ts'
@@ -39,7 +40,7 @@ import { until } from '../tests/support/waiting.ts'
 const [path, version] = process.argv.slice(2)
 if (path === undefined || version === undefined) throw new Error('usage: generate-data-fixtures.ts BUILT_CHECKOUT VERSION')
 const checkout = resolve(path)
-const program = join(checkout, 'packages/cli/dist/bundle/main.js')
+const program = programOf(checkout)
 const load = createRequire(join(checkout, 'package.json'))
 const { CREATOR_ALL_ACL, connect } = load('tskeeper/client') as typeof import('@tskeeper/client')
 const {

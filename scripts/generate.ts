@@ -1,10 +1,11 @@
 // Writes the checked-in files that are generated from the sources. For each of them, a test fails when it is out of date.
 
-import { execSync, spawnSync } from 'node:child_process'
+import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { choiceOption, readCommandLine } from '../packages/bench/src/command-line.ts'
+import { choiceOption, readCommandLine } from '@tskeeper/harness/command-line'
+import { buildIfStale } from './build/current.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 
@@ -21,7 +22,6 @@ Writes the generated records, reference pages and manifests.
 const options = { only: { type: 'string' } } as const
 const only = readCommandLine(USAGE, { options }, ({ values }) => choiceOption(values, 'only', null, NAMES))
 
-let isBuilt = false
 for (const name of only === null ? NAMES : [only]) await PARTS[name]()
 
 async function protocol(): Promise<void> {
@@ -31,13 +31,11 @@ async function protocol(): Promise<void> {
 }
 
 async function configuration(): Promise<void> {
-  build()
   const { renderConfigurationPage } = await import('./generate-configuration-docs.ts')
   write('docs/operating/configuration.md', renderConfigurationPage())
 }
 
 async function monitoring(): Promise<void> {
-  build()
   const { renderMonitoringPage } = await import('./generate-monitoring-docs.ts')
   write('docs/operating/monitoring.md', renderMonitoringPage())
 }
@@ -48,7 +46,7 @@ async function api(): Promise<void> {
 }
 
 async function commands(): Promise<void> {
-  build()
+  buildIfStale()
   const { commandPages } = await import('./generate-command-docs.ts')
   for (const [name, text] of await commandPages()) write(`docs/api/${name}`, text)
 }
@@ -59,12 +57,6 @@ async function kubernetes(): Promise<void> {
   const isLeftOut = only === null && spawnSync('helm', ['version']).error !== undefined
   if (isLeftOut) console.log(`${MANIFESTS} was not generated, because there is no helm on the PATH.`)
   else write(MANIFESTS, plainManifests())
-}
-
-/** A package's sources import the other packages in their built form. */
-function build(): void {
-  if (!isBuilt) execSync('npm run --silent build', { cwd: ROOT, stdio: 'inherit' })
-  isBuilt = true
 }
 
 function read(path: string): string {

@@ -1,8 +1,8 @@
 // `npm run playground`: builds release/playground.html, and prints its address.
 
 import { mkdirSync, writeFileSync } from 'node:fs'
-import { readCommandLine } from '../packages/bench/src/command-line.ts'
-import { playgroundPage } from './bundle-playground.ts'
+import { readCommandLine } from '@tskeeper/harness/command-line'
+import { playgroundPage } from './build/playground-page.ts'
 
 readCommandLine('usage: playground\n\nBuilds release/playground.html, and prints its address.', {}, () => undefined)
 

@@ -38,8 +38,10 @@ function download(name: string): string {
   const locked = packages[`node_modules/${name}`]
   if (locked === undefined) throw new Error(`package-lock.json has no ${name}`)
   const words = ['pack', '--json', '--prefer-offline', '--ignore-scripts', `${name}@${locked.version}`]
-  const [packed] = JSON.parse(execFileSync('npm', words, { cwd: downloads, encoding: 'utf8' })) as [Locked & { filename: string }]
-  if (packed.integrity !== locked.integrity) throw new Error(`${name} differs from its checksum in package-lock.json`)
+  const report = execFileSync('npm', words, { cwd: downloads, encoding: 'utf8' })
+  // npm 11 prints an array, and npm 12 an object with the package's name as its key.
+  const [packed] = Object.values<Locked & { readonly filename: string }>(JSON.parse(report))
+  if (packed?.integrity !== locked.integrity) throw new Error(`${name} differs from its checksum in package-lock.json`)
   return join(downloads, packed.filename)
 }
 

@@ -5,7 +5,7 @@
 
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { readCommandLine } from '../../packages/bench/src/command-line.ts'
+import { readCommandLine } from '@tskeeper/harness/command-line'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 

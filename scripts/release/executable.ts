@@ -9,8 +9,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { readCommandLine } from '@tskeeper/harness/command-line'
 import { SERVER_VERSION } from '@tskeeper/server/internal/tools'
-import { readCommandLine } from '../../packages/bench/src/command-line.ts'
 
 readCommandLine(
   'usage: release:executable\n\nBuilds one executable for this system from the files of release:pack.',

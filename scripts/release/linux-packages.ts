@@ -9,8 +9,8 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { readCommandLine } from '@tskeeper/harness/command-line'
 import { SERVER_VERSION } from '@tskeeper/server/internal/tools'
-import { readCommandLine } from '../../packages/bench/src/command-line.ts'
 
 readCommandLine('usage: release:linux\n\nBuilds the Debian and RPM packages in release/. Needs nfpm.', {}, () => undefined)
 

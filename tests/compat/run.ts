@@ -12,8 +12,9 @@ import {
   readCommandLine,
   textOption,
   UsageError,
-} from '../../packages/bench/src/command-line.ts'
+} from '@tskeeper/harness/command-line'
 import { itemsOfShard } from '../../packages/simulator/src/cli/shard.ts'
+import { buildIfStale } from '../../scripts/build/current.ts'
 import type { ServerTarget } from '../support/server-process.ts'
 import { APACHE_LINES, fetchApacheRelease } from './apache-release.ts'
 import { expectedDifferences } from './expected-differences.ts'
@@ -78,7 +79,7 @@ interface Tally {
   readonly failures: string[]
 }
 
-const USAGE = `usage: test:compat [options]
+const USAGE = `usage: node tests/compat/run.ts [options]
 
 Plays the same cases with software that other people wrote against our server and against Apache's, and compares what they saw.
 
@@ -132,6 +133,7 @@ const { chosen, casePattern, targets, apacheLine, seed, steps, isListing, isVerb
   },
 )
 
+buildIfStale()
 process.exitCode = await main()
 // Clients and child processes of a failed case must not keep the run alive.
 process.exit()

@@ -10,7 +10,7 @@ import { fourLetterWord, freePort, releasePort } from '../support/server-process
 import { delay, expect, type FaultSuite } from './suite.ts'
 import { MemoryMount } from './temporary-mount.ts'
 
-const COMMAND = fileURLToPath(new URL('../../packages/cli/dist/main.js', import.meta.url))
+const COMMAND = fileURLToPath(new URL('../../dist/bundle/main.js', import.meta.url))
 const COMMAND_LIMIT_MS = 120_000
 const SNAP_COUNT = 200
 const VALUE_COUNT = 8

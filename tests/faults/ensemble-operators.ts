@@ -52,7 +52,7 @@ async function runOne(seed: number, foreign: ForeignDisks, context: FaultContext
   try {
     return await runSequence(planOperators(random.fork('plan')), foreign, random.fork('load'), (line) => context.progress(line))
   } catch (error) {
-    const again = `again: npm run test:faults -- --only ensemble-operators --seed ${seed} --rounds 1`
+    const again = `again: node tests/faults/run.ts --only ensemble-operators --seed ${seed} --rounds 1`
     throw error instanceof FaultFound ? new FaultFound(`${error.message}\n${again}`) : error
   }
 }

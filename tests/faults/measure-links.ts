@@ -11,7 +11,7 @@ import {
   parseRegexOption,
   readCommandLine,
   UsageError,
-} from '../../packages/bench/src/command-line.ts'
+} from '@tskeeper/harness/command-line'
 import { formatMachineInfo, readMachineInfo } from '../../packages/bench/src/compare/machine-info.ts'
 import { fetchApacheRelease } from '../compat/apache-release.ts'
 import { otherClassPath } from '../support/server-process.ts'
@@ -95,7 +95,7 @@ const options = readCommandLine(
     if (cells.length === 0 && scenarios.length === 0 && !hasInterruptions)
       throw new UsageError(`--only ${values.only}: no cell matches; a name such as '${example}' is expected`)
     const checkout = values.checkout === undefined ? undefined : resolve(values.checkout)
-    if (checkout !== undefined && !existsSync(resolve(checkout, 'packages/cli/dist')))
+    if (checkout !== undefined && !existsSync(resolve(checkout, 'dist')))
       throw new UsageError(`--checkout ${values.checkout}: a checkout of tskeeper after npm run build is expected`)
     const server = choiceOption(values, 'server', null, SERVERS)
     return {

@@ -1,6 +1,5 @@
 // Tests a real server process with faults. See --help, and README.md.
 
-import { SeededRandom } from '@tskeeper/protocol/basics'
 import {
   choiceOption,
   integerAtLeast,
@@ -9,8 +8,10 @@ import {
   readCommandLine,
   textOption,
   UsageError,
-} from '../../packages/bench/src/command-line.ts'
+} from '@tskeeper/harness/command-line'
+import { SeededRandom } from '@tskeeper/protocol/basics'
 import { itemsOfShard } from '../../packages/simulator/src/cli/shard.ts'
+import { buildIfStale } from '../../scripts/build/current.ts'
 import { ServerStartError, type ServerTarget } from '../support/server-process.ts'
 import { TEST_SEED } from '../support/test-seed.ts'
 import { sideJobsSuite } from './background-tasks.ts'
@@ -58,7 +59,7 @@ const suites: readonly FaultSuite[] = [
   scaleSuite,
 ]
 
-const USAGE = `usage: test:faults [options]
+const USAGE = `usage: node tests/faults/run.ts [options]
 
 Kills, fills, fuzzes and stalls a real server, and prints one line for each case.
 
@@ -174,6 +175,7 @@ function describe(error: unknown): string {
   return error instanceof FaultFound || error instanceof ServerStartError ? error.message : (error.stack ?? error.message)
 }
 
+buildIfStale()
 process.exitCode = await main()
 // Open sockets and timers of a failed case must not keep the process running.
 process.exit()

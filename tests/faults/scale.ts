@@ -5,7 +5,7 @@ import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { expect, type FaultContext, type FaultSuite } from './suite.ts'
 
-const BENCHMARK = fileURLToPath(new URL('../../packages/bench/dist/scale.js', import.meta.url))
+const BENCHMARK = fileURLToPath(new URL('../../packages/bench/src/scale.ts', import.meta.url))
 /**
  * Three servers could give 3 times as much, five 5 times. A busy machine reduces that; a service that does not scale stays near
  * 1.

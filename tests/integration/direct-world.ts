@@ -5,7 +5,7 @@ import type { TestServerEnvironment } from '../../packages/testing/src/server-en
 import { withBundledThreads } from '../support/io-threads.ts'
 
 /** Each history query starts a thread, and the bundle loads much faster than the separate modules. */
-const HISTORY_THREAD = new URL('../../packages/cli/dist/bundle/serve-history-thread.js', import.meta.url).href
+const HISTORY_THREAD = new URL('../../dist/bundle/serve-history-thread.js', import.meta.url).href
 const bundledHistory: Threads = {
   start: (module, command, ...rest) =>
     nodeThreads.start(command === 'history-thread' ? HISTORY_THREAD : module, command, ...rest),

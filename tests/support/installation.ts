@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
-const BUNDLE = join(ROOT, 'packages/cli/dist/bundle')
+const BUNDLE = join(ROOT, 'dist/bundle')
 
 /** The program as users get it. Vitest's global setup keeps it current. */
 export const PROGRAM = join(BUNDLE, 'main.js')

@@ -7,7 +7,7 @@ import { supportsReusePort } from '../../packages/server/src/runtime/node/engine
 export const TEST_THREADS: number | null = readThreadCount(process.env['TSKEEPER_TEST_THREADS'] ?? '')
 
 /** The program of an I/O thread as users get it. It starts in a third of the time that the separate modules take. */
-const BUNDLED_THREAD = new URL('../../packages/cli/dist/bundle/io-thread-main.js', import.meta.url)
+const BUNDLED_THREAD = new URL('../../dist/bundle/io-thread-main.js', import.meta.url)
 
 /** Lets a server in the test's own process start its I/O threads from the bundle. */
 export function withBundledThreads(runtime: Runtime): Runtime {

@@ -1,9 +1,9 @@
-// Vitest's global setup for the suites that test the files in `release/`. It packs the current build, and does not build again.
+// Vitest's global setup for the suites that test the files in `release/`.
 
+import { execFileSync } from 'node:child_process'
 import type { TestProject } from 'vitest/node'
-import { runNode } from './compile.ts'
 
-export default function setup(project: TestProject): void {
-  runNode('scripts/release/pack.ts')
-  if (project.name === 'operations') runNode('scripts/release/linux-packages.ts')
+export default function setup({ name, config }: TestProject): void {
+  const scripts = ['scripts/release/pack.ts', ...(name === 'operations' ? ['scripts/release/linux-packages.ts'] : [])]
+  for (const script of scripts) execFileSync(process.execPath, [script], { cwd: config.root, stdio: 'inherit' })
 }

@@ -11,15 +11,9 @@ import {
   type LaunchOptions,
   LoggedProcess,
   tailOfLogText,
-} from '../../packages/bench/src/harness/logged-process.ts'
-import { freePort, freePortPair, isPortFree, releasePort } from '../../packages/bench/src/harness/ports.ts'
-import {
-  APACHE_JAR,
-  apacheCommand,
-  type ServerConfig,
-  tskeeperCommand,
-  writeServerConfig,
-} from '../../packages/bench/src/harness/server-setup.ts'
+} from '@tskeeper/harness/logged-process'
+import { freePort, freePortPair, isPortFree, releasePort } from '@tskeeper/harness/ports'
+import { APACHE_JAR, apacheCommand, type ServerConfig, tskeeperCommand, writeServerConfig } from '@tskeeper/harness/server-setup'
 import { DEFAULT_WAIT_TIMEOUT_MS } from '../../packages/testing/src/eventually.ts'
 import { assertThreadsStarted, TEST_THREADS } from './io-threads.ts'
 

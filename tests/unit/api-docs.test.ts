@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs'
-import { transformSync } from 'esbuild'
+import { parseSync } from 'rolldown/utils'
 import { expect, test } from 'vitest'
 import { apiPages } from '../../scripts/generate-api-docs.ts'
 import { repositoryTexts } from '../support/repository-files.ts'
@@ -32,7 +32,7 @@ test('every entry has a complete declaration of its name', () => {
   expect(entries.length).toBeGreaterThan(150)
   for (const { name, code } of entries) {
     expect(code, name).toMatch(new RegExp(`^(?:abstract )?(?:class|function|const|interface|type) ${name}\\b`))
-    expect(() => transformSync(`declare module 'page' {\n${code}}`, { loader: 'ts' }), name).not.toThrow()
+    expect(parseSync('page.d.ts', code).errors, name).toEqual([])
   }
 })
 

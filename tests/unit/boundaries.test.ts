@@ -25,23 +25,23 @@ function importsBelow(directory: string): Import[] {
     )
 }
 
-/** Whether an import is neither the client's public interface nor a file of the recipes. */
+/** Whether an import is neither the client, the protocol nor a file of the recipes. */
 function isForeign({ file, specifier }: Import): boolean {
-  if (specifier === '@tskeeper/client') return false
+  if (/^@tskeeper\/(client|protocol)(\/|$)/.test(specifier)) return false
   return !specifier.startsWith('.') || relative(SOURCES, resolve(SOURCES, file, '..', specifier)).startsWith('..')
 }
 
-test("recipes are built on the client's public API and on nothing else", () => {
+test('recipes are built on the client and the protocol, and on nothing else', () => {
   const imports = importsBelow(SOURCES)
   expect(imports.filter(({ specifier }) => specifier === '@tskeeper/client').length).toBeGreaterThan(20)
   expect(imports.filter(isForeign)).toEqual([])
   const manifest = JSON.parse(readFileSync(join(RECIPES, 'package.json'), 'utf8')) as { readonly dependencies: object }
-  expect(Object.keys(manifest.dependencies)).toEqual(['@tskeeper/client'])
+  expect(Object.keys(manifest.dependencies)).toEqual(['@tskeeper/client', '@tskeeper/protocol'])
 })
 
-test('an import of the server, of a hidden file of the client or of another package is noticed', () => {
+test("an import of the server, of Node or of another package's file is noticed", () => {
   const inLock = (specifier: string): boolean => isForeign({ file: 'lock/lock.ts', specifier })
-  expect(['@tskeeper/server', '@tskeeper/client/portable', '../../../client/src/stat.ts', 'node:fs'].map(inLock)).toEqual(
+  expect(['@tskeeper/server', '@tskeeper/core', '../../../client/src/stat.ts', 'node:fs'].map(inLock)).toEqual(
     Array.from({ length: 4 }, () => true),
   )
   expect(['@tskeeper/client', '../line/place.ts', './lease.ts'].some(inLock)).toBe(false)

@@ -31,14 +31,20 @@ test.each([
 })
 
 const { scripts } = JSON.parse(readFileSync(`${cwd}package.json`, 'utf8')) as { scripts: Record<string, string> }
-/** The commands that pass their arguments to a file in scripts/. `bench` passes them on to a benchmark. */
+/** The commands that pass their arguments to a file in scripts/. `bench` and `sim` pass them on to another program. */
 const COMMANDS = Object.entries(scripts).flatMap(([name, line]) => {
   const file = /node (scripts\/\S+\.ts)$/.exec(line)?.[1]
-  return file === undefined || name === 'bench' ? [] : { name, file }
+  return file === undefined || name === 'bench' || name === 'sim' ? [] : { name, file }
 })
 
 test.each(COMMANDS)('$name answers --help with its usage, and refuses an unknown option', ({ name, file }) => {
   expect(answerTo(file, '--help')).toEqual({ status: 0, stdout: expect.stringMatching(`^usage: ${name}\\b`), stderr: '' })
   const stderr = "Unknown option '--nonsense'\n--help lists the options\n"
   expect(answerTo(file, '--nonsense')).toEqual({ status: 1, stdout: '', stderr })
+})
+
+test('sim lists its kinds, also after a kind that does not exist', () => {
+  expect(answerTo('scripts/sim.ts')).toEqual({ status: 0, stdout: expect.stringMatching(/^ {2}consensus /m), stderr: '' })
+  const stderr = expect.stringMatching(/^There is no kind of simulation 'moon'.+^ {2}consensus /ms)
+  expect(answerTo('scripts/sim.ts', 'moon')).toEqual({ status: 2, stdout: '', stderr })
 })

@@ -1,4 +1,4 @@
-// Checks how `npm run test:models` reads a model's header and the verifier's report.
+// Checks how the suite `models` reads a model's header and the verifier's report.
 
 import { expect, test } from 'vitest'
 import { searchesOf, verdictOf } from '../tools/models/spin.ts'

@@ -29,7 +29,7 @@ test.each([1, 2, 3, 7])('%i shards have each item once, and as many ranges have 
 })
 
 test.each([
-  ['fault matrix', ['packages/simulator/dist/cli/run-matrix.js']],
+  ['fault matrix', ['packages/simulator/src/cli/run-matrix.ts']],
   ['faults', ['tests/faults/run.ts']],
   ['compatibility', ['tests/compat/run.ts']],
 ])("the shards of '%s' list all of its cases", (name, program) => {
@@ -76,8 +76,8 @@ test('the list of suites gives the minutes of each nightly one', () => {
 })
 
 test.runIf(isPosix).each([
-  ['crashes', 'usage: test:faults'],
-  ['models', 'usage: npm run test:models'],
+  ['crashes', 'usage: node tests/faults/run.ts'],
+  ['models', 'usage: node tests/tools/models/run.ts'],
 ])("further arguments reach the program of the suite '%s'", (name, usage) => {
   expect(runNode('tests/tools/suites/run.ts', 'run', name, '--help')).toContain(usage)
 })

@@ -82,7 +82,7 @@ test.each(files)('the scripts, files and inputs that %s names exist', (path) => 
 })
 
 test('a script and a file that do not exist are noticed', () => {
-  expect(missingIn('npm run test:compat && npm run test:moon -- docker/Dockerfile docker/Moonfile')).toEqual([
+  expect(missingIn('npm run test:slow && npm run test:moon -- docker/Dockerfile docker/Moonfile')).toEqual([
     'test:moon',
     'docker/Moonfile',
   ])
@@ -126,10 +126,10 @@ test('a tag publishes nothing before the checks of a change have passed', () => 
 })
 
 test.each([
-  ['a power cut', /test:faults .*--only \S*kill9/],
+  ['a power cut', /faults\/run\.ts .*--only \S*kill9/],
   ['a rolling upgrade from the last release', /--project upgrade/],
-  ['a mixed ensemble', /test:compat .*--only mixed/],
-  ['a failover under Curator and kazoo', /test:faults .*--only leader-changes/],
+  ['a mixed ensemble', /compat\/run\.ts .*--only mixed/],
+  ['a failover under Curator and kazoo', /faults\/run\.ts .*--only leader-changes/],
   ['a restore from an archive', /--project drill/],
   ["the README's install", /--project release/],
   ['the console in a browser', /--project console/],

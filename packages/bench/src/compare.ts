@@ -1,7 +1,8 @@
 /** `npm run bench -- compare`: two servers side by side, in one run on one machine. See docs/internals/benchmarks.md. */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { quoteShellArguments, runWithUsageErrors, UsageError } from './command-line.ts'
+import { quoteShellArguments, runWithUsageErrors, UsageError } from '@tskeeper/harness/command-line'
+import { killProcessesOnExit } from '@tskeeper/harness/logged-process'
 import { type BenchmarkTarget, checkTargetInstalled, parseBenchmarkTarget, withJavaHeap } from './compare/benchmark-target.ts'
 import { COMPARE_USAGE, type CompareOptions, parseCompareOptions } from './compare/compare-options.ts'
 import { type BenchmarkComparison, comparisonTables, failedLoadLines } from './compare/comparison-report.ts'
@@ -14,7 +15,6 @@ import { MeasuredEnsemble } from './compare/measured-ensemble.ts'
 import { MeasuredServer, stopAndDeleteData } from './compare/measured-server.ts'
 import { checkRegressions } from './compare/regression-check.ts'
 import { compareStartupAndMemory, type LifeCycleRow, startupAndMemoryRowNames } from './compare/startup-and-memory.ts'
-import { killProcessesOnExit } from './harness/logged-process.ts'
 
 /** In-memory file systems. A sync costs nothing there, so write measurements would be meaningless. */
 const MEMORY_FILE_SYSTEMS: readonly string[] = ['tmpfs', 'ramfs']

@@ -1,7 +1,14 @@
 /** `npm run bench -- cost`: compares the processor time that two builds or configurations take for an operation. See docs/internals/benchmarks.md. */
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
-import { integerAtLeast, numberAtLeast, numberOption, parseRegexOption, readCommandLine, UsageError } from './command-line.ts'
+import {
+  integerAtLeast,
+  numberAtLeast,
+  numberOption,
+  parseRegexOption,
+  readCommandLine,
+  UsageError,
+} from '@tskeeper/harness/command-line'
 import { type BenchmarkTarget, parseBenchmarkTarget } from './compare/benchmark-target.ts'
 import { ensembleScenarios, type LoadScenario, standaloneScenarios } from './compare/load-scenarios.ts'
 import { MeasuredEnsemble } from './compare/measured-ensemble.ts'

@@ -1,6 +1,6 @@
 /** The echo server as a process. It shows the limit of servers on Node's sockets; see `echo/echo-listener.ts`. */
 import { parseArgs } from 'node:util'
-import { integerAtLeast, numberOption } from './command-line.ts'
+import { integerAtLeast, numberOption } from '@tskeeper/harness/command-line'
 import { startEchoServer } from './echo/echo-listener.ts'
 
 const { values } = parseArgs({ options: { port: { type: 'string' }, payload: { type: 'string' }, seed: { type: 'string' } } })

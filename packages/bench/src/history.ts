@@ -4,7 +4,7 @@ import { existsSync, linkSync, mkdirSync, mkdtempSync, readdirSync, readFileSync
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { integerAtLeast, numberOption, readCommandLine } from './command-line.ts'
+import { integerAtLeast, numberOption, readCommandLine } from '@tskeeper/harness/command-line'
 import { measureAlternately } from './compare/alternating-runs.ts'
 import { parseBenchmarkTarget } from './compare/benchmark-target.ts'
 import { MeasuredServer } from './compare/measured-server.ts'
@@ -21,7 +21,7 @@ compares building a past tree with starting a server on the same files.
   --repeat N         runs of each command (5)
   --dir DIRECTORY    keeps the data there, and reuses the data of an earlier run with the same options`
 
-const PROGRAM = fileURLToPath(new URL('../../cli/dist/bundle/main.js', import.meta.url))
+const PROGRAM = fileURLToPath(new URL('../../../dist/bundle/main.js', import.meta.url))
 /** With NODE_EXTRA_CA_CERTS, Node spends 0.1 s reading certificates at startup. The server's launcher unsets it too. */
 const ENVIRONMENT = { ...process.env, NODE_EXTRA_CA_CERTS: undefined }
 

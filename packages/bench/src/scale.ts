@@ -1,5 +1,5 @@
 /** `npm run bench -- scale`: measures how many more reads an ensemble serves with more servers. See docs/internals/benchmarks.md. */
-import { integerAtLeast, numberAtLeast, numberOption, parseCommandLine, runWithUsageErrors } from './command-line.ts'
+import { integerAtLeast, numberAtLeast, numberOption, parseCommandLine, runWithUsageErrors } from '@tskeeper/harness/command-line'
 import { checkTargetInstalled, parseBenchmarkTarget } from './compare/benchmark-target.ts'
 import { createScratchDirectory } from './compare/scratch-directory.ts'
 import { measureReadScaling, type ReadScalingResult } from './scale/measure-read-scaling.ts'

@@ -3,8 +3,8 @@
 
 import { fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
+import { numberOption, readCommandLine } from '@tskeeper/harness/command-line'
 import { startEnsemble, startServer, type TestEnsemble, type TestServer } from '@tskeeper/testing'
-import { numberOption, readCommandLine } from './command-line.ts'
 
 const USAGE = `usage: npm run bench -- testing
 

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 
-const MAIN = fileURLToPath(new URL('../dist/standstill/main.js', import.meta.url))
+const MAIN = fileURLToPath(new URL('../src/standstill/main.ts', import.meta.url))
 
 test('more sessions than the limit of open files allows are refused before the run', () => {
   const script = 'ulimit -n 1020 && exec "$0" "$1" --sessions 21'

@@ -5,29 +5,8 @@ import { rules } from '@tskeeper/protocol/basics'
 import { badArgumentsError } from './argument-values.ts'
 import { withCallerFrames } from './caller-stack.ts'
 import type { OperationOptions } from './options.ts'
-import { hooksOf, missingHook } from './recipe-hooks.ts'
+import { hooksOf } from './recipe-hooks.ts'
 import { type WarningTarget, warn } from './warning-logger.ts'
-
-export { EXPECTED_STAT, hasMaskedPasswordHash, isOpenAcl, withoutTemporaryEntries } from '@tskeeper/protocol'
-export { makeTimeUuid } from '@tskeeper/protocol/basics'
-export * as layouts from '@tskeeper/protocol/layouts'
-export * as queues from '@tskeeper/protocol/queues'
-export { asError, callAndLogFailure, inspected, messageOf } from './callback-errors.ts'
-export { expectingErrors, withCallerFrames } from './caller-stack.ts'
-export { pinAdvice, untilPinned } from './calls/pin-refusals.ts'
-export { withoutFrames } from './errors.ts'
-export type { Grant, HeldJob } from './recipe-hooks.ts'
-export {
-  type FoundNode,
-  hooksOf,
-  REFUSED_PIN_OPTION,
-  THROWS_IF_TOO_LARGE_OPTION,
-  WITHOUT_PINS_OPTION,
-  type WriteGuard,
-} from './recipe-hooks.ts'
-export { copyForTestSnapshot, withJson } from './to-json.ts'
-export { loggerOf, warnOfIncident } from './warning-logger.ts'
-export { rules, type WarningTarget, warn }
 
 function error(message: string, path: string | null): Error {
   return badArgumentsError(path, message)
@@ -88,14 +67,11 @@ export function orOff(inner: rules.Rule): rules.Rule {
 
 const anyClient = rules.implementing('a client, from await connect(...)', 'create', 'multi')
 
-/** The client of a recipe. A missing hook would otherwise show only halfway through a call, for example while it holds a lock. */
+/** The client of a recipe. A copy has no hooks, which would otherwise show only halfway through a call, such as while it holds a lock. */
 export const client: rules.Rule = {
   check(value, warning) {
-    const hook = missingHook(Object(anyClient.check(value, warning)))
-    if (hook === null) return value
-    throw new rules.ValidationFailure(
-      `lacks the hook ${hook}, which the recipes need; pass the client itself and not a copy, and upgrade client and recipes together`,
-    )
+    if (hooksOf(Object(anyClient.check(value, warning))) !== undefined) return value
+    throw new rules.ValidationFailure('is a copy or a mock of a client; pass the client itself, from await connect(...)')
   },
 }
 

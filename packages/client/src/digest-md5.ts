@@ -1,5 +1,6 @@
+import { rules } from '@tskeeper/protocol/basics'
 import { CLIENT_SERVICE, DigestMd5Client, NONCE_BYTES, nonceOf } from '@tskeeper/protocol/sasl'
-import { checkArguments, rules } from './argument-checks.ts'
+import { checkArguments } from './argument-checks.ts'
 import type { SaslMechanism } from './sasl.ts'
 
 const word = rules.secret(rules.rule('a string', (value) => typeof value === 'string' || typeof value === 'number'))

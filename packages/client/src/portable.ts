@@ -3,8 +3,6 @@
 export { type Acl, CREATOR_ALL_ACL, OPEN_ACL, Perm, READ_ACL } from '@tskeeper/protocol'
 export { type LogFields, type Logger, makeUuid, silentLogger } from '@tskeeper/protocol/basics'
 export { whenAborted } from './abort-listeners.ts'
-/** @hidden For the recipes of the same version. It is not part of the API, and any release may change it. */
-export * as internalChecks from './argument-checks.ts'
 export { type DataInput, decodeJson, decodeText, encodeJson, encodeText } from './data-encoding.ts'
 export { digestMd5 } from './digest-md5.ts'
 export {

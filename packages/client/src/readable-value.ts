@@ -1,4 +1,5 @@
-import { checkMethods, rules } from './argument-checks.ts'
+import { rules } from '@tskeeper/protocol/basics'
+import { checkMethods } from './argument-checks.ts'
 import { messageOf } from './callback-errors.ts'
 import { decodeText } from './data-encoding.ts'
 import type { ReadableValue, Schema } from './results.ts'

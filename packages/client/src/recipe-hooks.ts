@@ -137,39 +137,7 @@ export interface RecipeHooks extends LockRequests, QueueRequests {
 /** A registered symbol, because the recipes may have loaded another copy of this module than the program. */
 export const RECIPE_HOOKS_KEY: symbol = Symbol.for('tskeeper.client.hooks')
 
-/** The hooks of a client that `missingHook` has accepted. */
+/** Undefined, despite its type, for an object that the argument rule `client` refuses. */
 export function hooksOf(client: object): RecipeHooks {
   return (client as Record<symbol, RecipeHooks>)[RECIPE_HOOKS_KEY] as RecipeHooks
-}
-
-/** A record, so that the compiler reports a new hook that is not checked. Only commands read `addsPins`, from their own client. */
-const NEEDED: Readonly<Record<Exclude<keyof RecipeHooks, 'addsPins'>, true>> = {
-  name: true,
-  recipeTimeoutMs: true,
-  maxReplyBytes: true,
-  defer: true,
-  guard: true,
-  onDeletion: true,
-  onSessionChange: true,
-  rethrow: true,
-  sessionErrorCount: true,
-  createContainer: true,
-  createProtected: true,
-  watchChildren: true,
-  deleteEphemeral: true,
-  knowsRequestLimit: true,
-  justRead: true,
-  forgetWatch: true,
-  quotaRoom: true,
-  readQueue: true,
-  claimJobs: true,
-  deleteAll: true,
-  listenInLine: true,
-}
-
-/** The first hook that a client lacks, as one of another release or a hand-made copy may. Null if it has all. */
-export function missingHook(client: object): string | null {
-  const hooks = Object(hooksOf(client))
-  for (const name in NEEDED) if (!(name in hooks)) return name
-  return null
 }

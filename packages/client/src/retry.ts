@@ -1,4 +1,5 @@
-import { checkArguments, rules } from './argument-checks.ts'
+import { rules } from '@tskeeper/protocol/basics'
+import { checkArguments } from './argument-checks.ts'
 import type { RetryPolicy } from './options.ts'
 
 /** Options of `retries.bounded`. */

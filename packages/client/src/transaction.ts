@@ -1,8 +1,9 @@
-import { checkMethods, type WarningTarget } from './argument-checks.ts'
+import { checkMethods } from './argument-checks.ts'
 import { transactionBuilderRules } from './argument-rules.ts'
 import type { DataInput } from './data-encoding.ts'
 import type { OperationOptions, TransactionCreateOptions, TransactionOperation } from './options.ts'
 import type { TransactionResult } from './results.ts'
+import type { WarningTarget } from './warning-logger.ts'
 
 /** Applies a list of operations as one transaction. */
 export type CommitFn = (

@@ -2,6 +2,9 @@ import type { VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { ComponentChildren, JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { type LiveMetrics, useLiveMetrics } from './api/use-live-metrics.ts'
+import { AccessNotice } from './auth/access-notice.tsx'
+import { SignInPage } from './auth/sign-in-page.tsx'
+import { type Access, useAccess } from './auth/use-access.ts'
 import { ConfigurationPage } from './configuration/configuration-page.tsx'
 import { DraftsProvider } from './edit/drafts.tsx'
 import { Header } from './layout/header.tsx'
@@ -13,9 +16,6 @@ import { SessionsPage } from './sessions/sessions-page.tsx'
 import { TimelinePage } from './timeline/timeline-page.tsx'
 import { TopPage } from './top/top-page.tsx'
 import { TreePage } from './tree/tree-page.tsx'
-import { AccessNotice } from './auth/access-notice.tsx'
-import { SignInPage } from './auth/sign-in-page.tsx'
-import { type Access, useAccess } from './auth/use-access.ts'
 
 export function App(): JSX.Element {
   const access = useAccess()
@@ -30,7 +30,16 @@ function Screen({ visit, notice, setVisit, refresh, signOut }: Access): JSX.Elem
   if (visit === 'asking') return null
   const shown = notice === null ? null : <AccessNotice notice={notice} />
   if (visit === 'out') return <SignInPage notice={shown} onSignedIn={setVisit} />
-  return <Console key={visit.signInId} visit={visit} notice={shown} onVisitChanged={setVisit} onConnected={refresh} onSignOut={signOut} />
+  return (
+    <Console
+      key={visit.signInId}
+      visit={visit}
+      notice={shown}
+      onVisitChanged={setVisit}
+      onConnected={refresh}
+      onSignOut={signOut}
+    />
+  )
 }
 
 interface ConsoleProps {
@@ -65,7 +74,15 @@ function Console({ visit, notice, onVisitChanged, onConnected, onSignOut }: Cons
   )
 }
 
-function Page({ route, live, visit }: { readonly route: Route; readonly live: LiveMetrics; readonly visit: VisitReply }): JSX.Element {
+function Page({
+  route,
+  live,
+  visit,
+}: {
+  readonly route: Route
+  readonly live: LiveMetrics
+  readonly visit: VisitReply
+}): JSX.Element {
   // As a key, it discards what was loaded when the users change, because ACLs may then allow other nodes.
   const users = JSON.stringify([visit.identities, visit.usersVersion])
   switch (route.page) {

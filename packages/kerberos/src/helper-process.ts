@@ -9,7 +9,7 @@ import type { HelperCalls, HelperReply, HelperRequest } from './helper-protocol.
 import { KerberosError } from './kerberos-error.ts'
 
 /** The helper's entry point. This relative path works from both `src` and `dist`. */
-const MAIN = new URL('../dist/helper/main.js', import.meta.url)
+const MAIN = new URL('../dist/helper.js', import.meta.url)
 /** The timeout of a helper call. It exceeds the time that the Kerberos library spends on trying one KDC. */
 const CALL_TIMEOUT_MS = 45_000
 /** A running helper is replaced if it is silent for this long during a call that does not need the KDC. */

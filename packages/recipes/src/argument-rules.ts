@@ -3,15 +3,17 @@
 // Rules convert values whose meaning is certain, such as a number as a member's id.
 
 import type { ZooKeeper } from '@tskeeper/client'
-import { checks } from './client-internals.ts'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import { inspected } from '@tskeeper/client/internal/callback-errors'
+import { rules } from '@tskeeper/protocol/basics'
 import type { AccessOptions } from './nodes/acl-options.ts'
 import type { WaitOptions } from './session/cancellation.ts'
 import type { LayoutOptions } from './wait-queue/node-name-layout.ts'
 
-export const rules: typeof checks.rules = checks.rules
-export type Rule = checks.rules.Rule
-export type OptionRuleTable<T> = checks.rules.OptionRules<T>
-type Signature = checks.rules.Signature
+export { rules }
+export type Rule = rules.Rule
+export type OptionRuleTable<T> = rules.OptionRules<T>
+type Signature = rules.Signature
 
 /** By class, because a program may construct a lock for each call. */
 const constructorValidators = new Map<string, ReturnType<typeof checks.validatorOf>>()
@@ -115,7 +117,7 @@ function withCauses(thrown: unknown, seen: Set<unknown>): string {
     ...(suppressed ? [suppressed, error] : []),
   ]
     .flatMap((each) =>
-      each == null || seen.has(each) || seen.size > CAUSES_MAX ? [] : checks.inspected(() => [withCauses(each, seen)], []),
+      each == null || seen.has(each) || seen.size > CAUSES_MAX ? [] : inspected(() => [withCauses(each, seen)], []),
     )
     .join('; ')
   return causes === ''
@@ -132,7 +134,7 @@ export const WAIT_QUEUE_OPTION_RULES: OptionRuleTable<AccessOptions & LayoutOpti
   layout: rules.text,
 }
 
-export type UnknownOptionHints = NonNullable<checks.rules.OptionAdvice['hints']>
+export type UnknownOptionHints = NonNullable<rules.OptionAdvice['hints']>
 
 const WAIT_OPTION_RULES: OptionRuleTable<WaitOptions> = { signal: checks.signal, deadlineMs: rules.numeric(checks.deadlineMs) }
 
@@ -166,7 +168,7 @@ export const CLEANUP_METHOD_SIGNATURE: Rejecting = {
     options: {
       ignoresSurplus: true,
       check: (value, warn) =>
-        checks.inspected(() => (isMeantAsLimits(value) ? checks.cleanupOptions.check(value, warn) : undefined), undefined),
+        inspected(() => (isMeantAsLimits(value) ? checks.cleanupOptions.check(value, warn) : undefined), undefined),
     },
   },
 }
@@ -186,7 +188,7 @@ export const LOCK_METHOD_SIGNATURES: Readonly<Record<'acquire' | 'tryAcquire' | 
 // endless.
 const SIGNAL_OPTIONS = checks.endlessOptions({ signal: checks.signal })
 
-function signalOf(value: unknown, warn: checks.rules.Warn): unknown {
+function signalOf(value: unknown, warn: rules.Warn): unknown {
   if (typeof Reflect.get(Object(value), 'addEventListener') === 'function') return value
   return (SIGNAL_OPTIONS.check(value, warn) as WaitOptions | undefined)?.signal
 }

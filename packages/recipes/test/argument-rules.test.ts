@@ -373,16 +373,9 @@ test('each lease and context may be spread into options, but an id beside it is 
   expect(outcomes).toEqual(Array(6).fill(expect.stringContaining('unknown key "id"')))
 })
 
-test.each(RECIPES)('%s refuses a client that lacks a hook, before it sends anything', (name) => {
-  const key = Symbol.for('tskeeper.client.hooks')
-  const { addsPins: _, ...hooks } = Reflect.get(root, key)
+test.each(RECIPES)('%s refuses a copy of a client, before it sends anything', (name) => {
   const unreachable = () => expect.unreachable('a request')
-  const client = { create: unreachable, multi: unreachable }
-  expect(() => construct(name, client)).toThrow('upgrade client and recipes together')
-  for (const lacking of Object.keys(hooks)) {
-    const others = Object.fromEntries(Object.entries(hooks).filter(([hook]) => hook !== lacking))
-    expect(() => construct(name, { ...client, [key]: others })).toThrow(`zk lacks the hook ${lacking}`)
-  }
+  expect(() => construct(name, { create: unreachable, multi: unreachable })).toThrow('zk is a copy or a mock of a client')
 })
 
 test('each constructor refuses a missing client', () => {

@@ -42,7 +42,7 @@ test('seeds vary the roles, the disks and the offset', () => {
   )
 })
 
-// `sim:matrix` runs the same cells and seeds without the bugs.
+// `sim -- matrix` runs the same cells and seeds without the bugs.
 test.each(REGRESSION_CELLS)('$cell shows the harm of the bug $mutant', async (run) => {
   const bug = MUTANTS.find(({ name }) => name === run.mutant) ?? expect.unreachable()
   const remove = bug.plant()

@@ -220,7 +220,7 @@ test('a server stops when its custom disk fails, and restarts from it once the d
   const disk = new MemoryDisk()
   disk.scheduleSync = (done) => setImmediate(done)
   await using server = await startServer({ disk })
-  await using client = await connect(server.connectString, { retry: retries.forever })
+  await using client = await connect(server.connectString, { retry: retries.forever, retryWrites: false })
   await client.create('/kept')
   disk.failNext({ operation: 'sync', code: 'EIO' })
   await expect(client.create('/lost')).rejects.toMatchObject({ code: 'CONNECTION_LOSS' })

@@ -2,9 +2,9 @@
 
 import { join } from 'node:path'
 import { connect, type ZooKeeper } from '@tskeeper/client'
+import { LoggedProcess } from '@tskeeper/harness/logged-process'
 import type { Browser, Page } from 'playwright-core'
 import { aroundAll, expect, onTestFinished, test } from 'vitest'
-import { LoggedProcess } from '../../../packages/bench/src/harness/logged-process.ts'
 import { PROGRAM } from '../../support/installation.ts'
 import type { ProcessEnsemble } from '../../support/process-ensemble.ts'
 import { createServerDirectory, freePort, isPortFree, removeServerDirectory } from '../../support/server-process.ts'

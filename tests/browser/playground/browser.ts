@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { chromium } from 'playwright-core'
-import { playgroundPage } from '../../../scripts/bundle-playground.ts'
+import { playgroundPage } from '../../../scripts/build/playground-page.ts'
 
 const OFFLINE = ['--disable-background-networking', '--disable-component-update', '--disable-sync']
 

@@ -13,7 +13,7 @@ import { TcpProxy } from '../../support/tcp-proxy.ts'
 import { until } from '../../support/waiting.ts'
 
 const SERVICE = 'zookeeper/localhost'
-const PROGRAM = join(import.meta.dirname, '../../../packages/cli/dist/bundle/main.js')
+const PROGRAM = join(import.meta.dirname, '../../../dist/bundle/main.js')
 
 let realm: KerberosRealm
 const servers = {} as Record<ServerTarget, ServerProcess>

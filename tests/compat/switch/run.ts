@@ -7,7 +7,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { networkInterfaces, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
-import { choiceOption, integerAtLeast, numberOption, readCommandLine } from '../../../packages/bench/src/command-line.ts'
+import { choiceOption, integerAtLeast, numberOption, readCommandLine } from '@tskeeper/harness/command-line'
+import { buildIfStale } from '../../../scripts/build/current.ts'
 import { fourLetterWord, otherClassPath } from '../../support/server-process.ts'
 import { until } from '../../support/waiting.ts'
 import { APACHE_LINES, fetchApacheRelease } from '../apache-release.ts'
@@ -16,7 +17,7 @@ import { hasAudited, listeningPorts, type Observations, observe, populate } from
 import { CLIENT_PORT, DUAL_HOST, drawSite, followAdvice, type Site } from './sites.ts'
 import { Stage } from './stage.ts'
 
-const USAGE = `usage: test:switch [options]
+const USAGE = `usage: node tests/compat/switch/run.ts [options]
 
 Switches drawn sites from Apache's server to ours, and compares what doctor --pid says with what changes. Needs Linux, root and a build.
 
@@ -43,6 +44,7 @@ const { firstSeed, siteCount, line } = readCommandLine(
   }),
 )
 
+buildIfStale()
 process.exit(process.env['TSKEEPER_OWN_NETWORK'] === undefined ? restartInOwnNetwork() : await main())
 
 /** Sites listen on all addresses and on fixed ports. The PID namespace ends every server when the run ends. */

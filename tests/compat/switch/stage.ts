@@ -32,7 +32,7 @@ export class Stage {
     this.programs = join(directory, 'programs')
     chmodSync(directory, 0o755)
     cpSync(join(REPOSITORY, 'bin'), join(this.installation, 'bin'), { recursive: true })
-    cpSync(join(REPOSITORY, 'packages/cli/dist/bundle'), join(this.installation, 'bundle'), { recursive: true })
+    cpSync(join(REPOSITORY, 'dist/bundle'), join(this.installation, 'bundle'), { recursive: true })
     cpSync(process.execPath, join(this.programs, 'node'))
     if (otherClassPath !== null) cpSync(dirname(otherClassPath), this.programs, { recursive: true })
     this.classPath = `${LOGGER}:${otherClassPath === null ? DEBIAN : join(this.programs, '*')}`

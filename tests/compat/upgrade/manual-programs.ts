@@ -2,11 +2,10 @@
 // reader, such as `sendMail`, work until their signal is aborted or the test finishes them.
 
 import { readFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
+import { createRequire, stripTypeScriptTypes } from 'node:module'
 import { join } from 'node:path'
 import { compileFunction } from 'node:vm'
 import type { ZooKeeper } from '@tskeeper/client'
-import { transformSync } from 'esbuild'
 import type { Libraries } from './previous-release.ts'
 
 export interface Program {
@@ -60,7 +59,7 @@ export function compile(checkout: string, { block: [page, text] }: Program): str
   const block = blocks.find((each) => each.includes(text))
   if (block === undefined) throw new Error(`${page} in ${checkout} has no block with ${text}`)
   const body = block.replace(/^import (.*) from (.*)$/gm, 'const $1 = require($2)')
-  return `${transformSync(`async function main() {${body}}`, { loader: 'ts', target: 'node26' }).code}; return main()`
+  return `${stripTypeScriptTypes(`async function main() {${body}}`)}; return main()`
 }
 
 /** Stands in for the manual's cron library, which is not installed. */

@@ -3,6 +3,7 @@
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { connect } from '@tskeeper/client'
+import { programOf } from '@tskeeper/harness/server-setup'
 import { generateDigest, SERVER_VERSION } from '@tskeeper/server/internal/tools'
 import { expect, test } from 'vitest'
 import { judgeHistory } from '../../support/ensemble-history.ts'
@@ -95,7 +96,7 @@ test("each release's status and doctor find the admin ports of a mixed ensemble,
   })
   const servers = ensemble.clientPorts.map((port) => `127.0.0.1:${port}`).join()
   for (const checkout of [previousCheckout(), REPOSITORY]) {
-    const program = join(checkout, 'packages/cli/dist/bundle/main.js')
+    const program = programOf(checkout)
     const ask = (...words: string[]): unknown =>
       JSON.parse(spawnSync(process.execPath, [program, ...words, '--json', '--server', servers], { encoding: 'utf8' }).stdout)
     expect(ask('status', '--wait')).toMatchObject({
@@ -147,7 +148,7 @@ test('before the upgrade, doctor warns of a backup job that will be refused', as
   await zk.create('/app', '', { acl: only('app:pw') })
   await zk.setAcl('/', only('job:pw'))
   const findingsOf = (login: string): unknown => {
-    const words = [join(REPOSITORY, 'packages/cli/dist/bundle/main.js'), 'doctor', '--json', '--auth', `digest ${login}`, server]
+    const words = [programOf(REPOSITORY), 'doctor', '--json', '--auth', `digest ${login}`, server]
     const { findings } = JSON.parse(spawnSync(process.execPath, words, { encoding: 'utf8' }).stdout)
     return findings.filter(({ check }: { check: string }) => check === 'backups')
   }

@@ -1,11 +1,11 @@
 // Tests each way to install the server, without a build and without a network.
 
-import { copyFileSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdirSync, readdirSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { expect, test } from 'vitest'
 import { deadLinks } from '../../../scripts/manual.ts'
 import { untilServing } from '../../support/waiting.ts'
-import { CleanMachine, makePrivate, quickstart, REPOSITORY, released } from './released.ts'
+import { CleanMachine, makePrivate, quickstart, REPOSITORY, released, releasedTarball } from './released.ts'
 
 /** Starts the server, uses it through the shell and stops it, with the commands of each installation. */
 async function useServer(
@@ -34,7 +34,7 @@ async function useServer(
 test('npm installs the command from its package, and it starts a server and a shell', async () => {
   using machine = new CleanMachine()
   const prefix = join(machine.home, 'prefix')
-  await machine.must('npm', 'install', '--global', '--offline', '--prefix', prefix, released(/^tskeeper-cli-.*\.tgz$/))
+  await machine.must('npm', 'install', '--global', '--offline', '--prefix', prefix, releasedTarball())
   const command = join(prefix, 'bin', 'tskeeper')
   const configPath = join(machine.home, 'zoo.cfg')
   // Without a configuration, the message explains how to create one.
@@ -95,34 +95,4 @@ test('the single-file build works as both server and shell', async () => {
   copyFileSync(join(REPOSITORY, 'conf', 'zoo_sample.cfg'), configPath)
   await useServer(machine, ['node', program, 'server'], ['node', program, 'shell'], configPath)
   expect(await quickstart(machine, 'node', program)).toContain('<title>tskeeper</title>')
-})
-
-test('the published libraries work together: a test server, a client and a lock', async () => {
-  using machine = new CleanMachine()
-  const project = join(machine.home, 'project')
-  mkdirSync(project)
-  // Their third-party dependencies, taken from this checkout's node_modules.
-  const foreign = ['properties-file', '@exodus/bytes'].map((name) => join(REPOSITORY, 'node_modules', name))
-  await machine.must('npm', 'pack', '--silent', '--ignore-scripts', '--pack-destination', machine.home, ...foreign)
-  const archives = readdirSync(machine.home).filter((name) => name.endsWith('.tgz'))
-  const ours = ['protocol', 'core', 'storage', 'history', 'client', 'recipes', 'server', 'testing'].map((name) =>
-    released(new RegExp(`^tskeeper-${name}-.*\\.tgz$`)),
-  )
-  writeFileSync(join(project, 'package.json'), '{ "name": "project", "private": true, "type": "module" }')
-  const files = [...archives.map((name) => join(machine.home, name)), ...ours]
-  await machine.must('npm', 'install', '--offline', '--prefix', project, ...files)
-  writeFileSync(
-    join(project, 'main.js'),
-    `import { connect } from '@tskeeper/client'
-    import { Lock } from '@tskeeper/recipes'
-    import { startServer } from '@tskeeper/testing'
-    const server = await startServer()
-    const client = await connect(server.connectString)
-    const lease = await new Lock(client, '/lock').acquire()
-    console.log('held:', (await client.children('/lock')).length)
-    await lease.release()
-    await client.close()
-    await server[Symbol.asyncDispose]()`,
-  )
-  expect((await machine.must('node', join(project, 'main.js'))).stdout).toBe('held: 1\n')
 })

@@ -19,6 +19,11 @@ export function released(name: RegExp): string {
   return join(RELEASE, found[0] ?? '')
 }
 
+/** The package `tskeeper`. */
+export function releasedTarball(): string {
+  return released(/^tskeeper-[\d.]+\.tgz$/)
+}
+
 export interface Outcome {
   readonly exitCode: number | string | null
   readonly stdout: string
@@ -30,15 +35,15 @@ export class CleanMachine implements Disposable {
   readonly home: string = mkdtempSync(join(tmpdir(), 'tskeeper-release-'))
   readonly environment: Readonly<Record<string, string>>
 
-  /** With `isOnline`, npm can use this machine's registry and cache. */
-  constructor({ isOnline = false }: { readonly isOnline?: boolean } = {}) {
+  /** With `isOnline`, npm can use this machine's registry and cache. `npm` is the `npm-cli.js` of another release. */
+  constructor({ isOnline = false, npm }: { readonly isOnline?: boolean; readonly npm?: string } = {}) {
     const programs = join(this.home, 'programs')
     mkdirSync(programs)
     symlinkSync(process.execPath, join(programs, 'node'))
     for (const name of ['npm', 'npx']) {
-      symlinkSync(execFileSync('sh', ['-c', `command -v ${name}`], { encoding: 'utf8' }).trim(), join(programs, name))
+      symlinkSync(npm === undefined ? findProgram(name) : join(npm, `../${name}-cli.js`), join(programs, name))
     }
-    const settings = isOnline ? ['registry', 'cache', 'userconfig', 'cafile'].map(npmSetting) : []
+    const settings = isOnline ? [...npmSettings()] : []
     // A registry behind a proxy may need an authority that only this variable names.
     const authorities = process.env['NODE_EXTRA_CA_CERTS']
     if (isOnline && authorities !== undefined) settings.push(['NODE_EXTRA_CA_CERTS', authorities])
@@ -72,6 +77,18 @@ export class CleanMachine implements Disposable {
   [Symbol.dispose](): void {
     rmSync(this.home, { recursive: true, force: true })
   }
+}
+
+function findProgram(name: string): string {
+  return execFileSync('sh', ['-c', `command -v ${name}`], { encoding: 'utf8' }).trim()
+}
+
+let knownSettings: ReadonlyArray<readonly [string, string]> | undefined
+
+/** Each setting takes a run of npm, so the machines of a test file share them. */
+function npmSettings(): ReadonlyArray<readonly [string, string]> {
+  knownSettings ??= ['registry', 'cache', 'userconfig', 'cafile'].map(npmSetting)
+  return knownSettings
 }
 
 function npmSetting(name: string): readonly [string, string] {

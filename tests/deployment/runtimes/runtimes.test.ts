@@ -13,7 +13,7 @@ import { freePort } from '../../support/server-process.ts'
 import { installRuntime, type Runtime, SOURCES } from './runtimes.ts'
 
 const file = (path: string): string => fileURLToPath(new URL(path, import.meta.url))
-const PROGRAM = file('../../../packages/cli/dist/bundle/main.js')
+const PROGRAM = file('../../../dist/bundle/main.js')
 const KEYS = file('../../support/golden/tls')
 /**
  * The arguments for the test runners of other runtimes. Deno must not type-check, since it would use the repository's sources.

@@ -7,6 +7,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
+import { programOf } from '@tskeeper/harness/server-setup'
 import { SeededRandom } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
 import { shuffled } from '../../../packages/client/src/hosts/shuffled.ts'
@@ -159,7 +160,7 @@ async function churn(day: Day): Promise<void> {
 }
 
 test(`a site survives a bad day, with the seed ${SEED}`, async () => {
-  const previous = join(previousCheckout(), 'packages/cli/dist/bundle/main.js')
+  const previous = programOf(previousCheckout())
   await using programs = new Programs('SIGKILL')
   const day = await openSite(programs, previous)
   await allWork(day)

@@ -1,7 +1,7 @@
 // The failures that `npm run bench -- links` can inject, and the syntax of a scenario. No failure depends on the kind of server.
 
 import { rmSync } from 'node:fs'
-import { UsageError } from '../../../packages/bench/src/command-line.ts'
+import { UsageError } from '@tskeeper/harness/command-line'
 import { delay } from '../suite.ts'
 import type { FailingEnsemble } from './failing-ensemble.ts'
 

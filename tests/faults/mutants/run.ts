@@ -14,15 +14,14 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { transformSync } from 'esbuild'
 import { createVitest, type Vitest } from 'vitest/node'
 import { exitWithUsageError, parseOptions } from '../../../packages/simulator/src/cli/command-options.ts'
-import { compile } from '../../support/compile.ts'
+import { buildIfStale } from '../../../scripts/build/current.ts'
 import { type Finder, MUTANTS, type Mutant } from './table.ts'
 
 const REPOSITORY = fileURLToPath(new URL('../../..', import.meta.url))
-const COPIED = ['bin', 'conf', 'dist', 'docker', 'packages', 'tests', 'package.json', 'tsconfig.base.json', 'vitest.config.ts']
-const USAGE = `usage: node:mutants [options]
+const COPIED = ['bin', 'conf', 'dist', 'docker', 'packages', 'scripts', 'tests', 'package.json', 'vitest.config.ts']
+const USAGE = `usage: node tests/faults/mutants/run.ts [options]
 
 Plants each bug of tests/faults/mutants/table.ts in a copy of the repository. Its tests must pass without the bug, and fail with it
 in the way that the table names.
@@ -45,14 +44,14 @@ for (const { name, file, text } of chosen) {
     exitWithUsageError(`${name}: ${file} must contain this text once, not ${count} times. Correct table.ts:\n${text}`)
 }
 
-compile()
+buildIfStale()
 const scratch = realpathSync(mkdtempSync(join(tmpdir(), 'tskeeper-mutants-')))
 try {
   copyRepository()
   process.chdir(scratch)
-  // One instance for all runs compiles each test file only once. Each run still gets new workers, which load the product anew.
+  // One instance serves all runs. Each run gets new workers, which load the product anew.
   const vitest = await createVitest('test', { root: scratch, watch: false, bail: 1, silent: true, reporters: [{}] })
-  // The setup would compile and bundle all packages.
+  // The setup would build the package again for each bug, although its tests run the sources.
   for (const project of vitest.projects) project.config.globalSetup = []
   try {
     process.exitCode = (await huntAll(vitest)) ? 0 : 1
@@ -77,17 +76,12 @@ function copyRepository(): void {
     if (!/^(\.|@tskeeper$)/.test(name)) symlinkSync(join(REPOSITORY, 'node_modules', name), join(scratch, 'node_modules', name))
 }
 
-/** Writes a script, or the compiled module of a source. `tsc` would take seconds, and reject an import that the bug leaves unused. */
 function install(file: string, source: string): void {
-  if (!file.endsWith('.ts')) return writeFileSync(join(scratch, file), source)
-  const { code } = transformSync(source, { loader: 'ts', target: 'node26' })
-  const compiled = file.replace('/src/', '/dist/').replace(/\.ts$/, '.js')
-  writeFileSync(join(scratch, compiled), code.replaceAll(/("\.[^"]*)\.ts"/g, '$1.js"'))
+  writeFileSync(join(scratch, file), source)
 }
 
 async function huntAll(vitest: Vitest): Promise<boolean> {
   await vitest.standalone()
-  for (const { file } of chosen) install(file, sourceOf(file))
   for (const file of new Set(chosen.map(({ finder }) => finder.file))) {
     const patterns = chosen.filter(({ finder }) => finder.file === file).map(({ finder }) => finder.tests.source)
     const failure = await firstFailure(vitest, { file, tests: new RegExp(patterns.join('|')) })

@@ -4,6 +4,7 @@ import { deepStrictEqual } from 'node:assert'
 import { on } from 'node:events'
 import { inspect } from 'node:util'
 import * as api from '@tskeeper/client'
+import { cleanupOptions } from '@tskeeper/client/internal/argument-checks'
 import { startServer } from '@tskeeper/testing'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 
@@ -213,7 +214,7 @@ test('close warns of an unknown key, once, and applies the known ones', async ()
   const message = 'close: the unknown key "deadline" is ignored; the known keys are deadlineMs, signal'
   expect(warn.mock.calls).toEqual([[`client: ${message}`, null]])
   expect(logged.mock.calls).toEqual([[message]])
-  expect(api.internalChecks.cleanupOptions.check({ colour: 'red', deadlineMs: 5 }, noop)).toEqual({ deadlineMs: 5 })
+  expect(cleanupOptions.check({ colour: 'red', deadlineMs: 5 }, noop)).toEqual({ deadlineMs: 5 })
 })
 
 test.each([7, 'n'.repeat(201)])('an invalid name is only a warning', async (name) => {

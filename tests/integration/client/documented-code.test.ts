@@ -74,13 +74,7 @@ function imported(module: string, names: readonly string[]): string {
 
 const CONFIGURATION = {
   extends: join(root, 'tsconfig.base.json'),
-  compilerOptions: {
-    composite: false,
-    declaration: false,
-    isolatedDeclarations: false,
-    noEmit: true,
-    noUnusedLocals: false,
-  },
+  compilerOptions: { noUnusedLocals: false },
   include: ['*.ts'],
 }
 
@@ -120,7 +114,7 @@ test('every TypeScript block of the manual compiles in a strict project', async 
     writeFileSync(join(directory, 'given.d.ts'), [GIVEN, ...imports].join('\n'))
     const withCode = PAGES.filter((page) => modulesOf(page).length > 0)
     expect(withCode).toEqual(
-      expect.arrayContaining(['README.md', 'docs/operating/tls.md', 'docs/api/recipes/locks.md', 'packages/client/README.md']),
+      expect.arrayContaining(['README.md', 'docs/operating/tls.md', 'docs/api/recipes/locks.md', 'docs/using/embedding.md']),
     )
     for (const page of withCode) {
       modulesOf(page).forEach((code, index) => {

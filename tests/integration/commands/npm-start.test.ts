@@ -17,7 +17,7 @@ test('the script of npm start runs in the shell of this system, and gets its sig
   const cwd = mkdtempSync(join(tmpdir(), 'tskeeper-start-'))
   const { start } = JSON.parse(readFileSync(`${ROOT}package.json`, 'utf8')).scripts
   const port = await freePortPair()
-  const script = `${start.replace(/packages\/\S+/, (path: string) => `"${ROOT}${path}"`)} --port ${port}`
+  const script = `${start.replaceAll(/\b(?:scripts|dist)\/\S+/g, (path: string) => `"${ROOT}${path}"`)} --port ${port}`
   // npm runs the script in the repository, where cmd.exe finds exec.cmd.
   const env = { ...process.env, PATH: ROOT + delimiter + process.env['PATH'] }
   const shell = spawn(script, { cwd, env, shell: true, stdio: 'ignore' })

@@ -6,16 +6,14 @@ import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
-const { engines, scripts } = JSON.parse(readFileSync(`${ROOT}package.json`, 'utf8'))
+const { bin, engines, scripts } = JSON.parse(readFileSync(`${ROOT}package.json`, 'utf8'))
 const NEEDED = Number(engines.node.replace('>=', ''))
 const FOUND = `${NEEDED - 1}.9.0`
 const REPORT_OLD_VERSION = `data:text/javascript,Object.defineProperty(process.versions, 'node', { value: '${FOUND}' })`
 
 test.each([
-  ['the program behind the launchers', 'packages/cli/dist/bundle/main.js'],
-  ['the command of the package', 'scripts/install/tskeeper.mjs'],
-  ['npm ci', 'scripts/install/prepare.mjs'],
-  ['the build before npm start', scripts.build.split(' ')[1]],
+  ['the command', bin.tskeeper],
+  ...['prepare', 'build', 'start', 'tarball'].map((name) => [`npm run ${name}`, scripts[name].split(' ')[1]]),
 ])('on an older Node, %s names the needed and the found version', (_, program) => {
   const outcome = spawnSync(process.execPath, ['--import', REPORT_OLD_VERSION, program, 'version'], {
     cwd: ROOT,

@@ -8,7 +8,7 @@ import { startServer } from '@tskeeper/testing'
 import { expect, test } from 'vitest'
 
 const run = promisify(execFile)
-const GENERATOR = fileURLToPath(new URL('../../../packages/bench/dist/load/main.js', import.meta.url))
+const GENERATOR = fileURLToPath(new URL('../../../packages/bench/src/load/main.ts', import.meta.url))
 const READS = 5000
 
 test('one command prints the throughput of reads and their latencies', async () => {

@@ -9,7 +9,7 @@ import { afterAll, expect, test } from 'vitest'
 import { makeInstallation } from '../../support/installation.ts'
 import { freePort } from '../../support/server-process.ts'
 
-const INSTALLATION = makeInstallation('packages/cli/dist/bundle')
+const INSTALLATION = makeInstallation('dist/bundle')
 /** On a busy machine processes start slowly. */
 const PATIENCE_MS = 60_000
 

@@ -1,10 +1,9 @@
 // Tests the web console over HTTP: logins, permissions, and that it changes no data.
 
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { basename, join } from 'node:path'
+import { readdirSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { programOf } from '@tskeeper/harness/server-setup'
 import { hexText } from '@tskeeper/protocol/basics'
-import { nodeRuntime } from '@tskeeper/server'
 import type {
   ChangesEvent,
   ChildrenReply,
@@ -17,7 +16,6 @@ import type {
   SessionsReply,
 } from '@tskeeper/server/internal/admin/console/api'
 import { expect, test } from 'vitest'
-import { bundlePage } from '../../../scripts/bundle-page.ts'
 import { ConsoleVisitor } from '../../support/console-visitor.ts'
 import { RawCreateMode } from '../../support/raw-records.ts'
 import { ADMIN } from '../admin-properties.ts'
@@ -328,49 +326,13 @@ test('all members are shown, including those that are down, along with the effec
   expect(await visitor.read('node', { path: '/a' })).toMatchObject({ error: 'not serving' })
 })
 
-const PAGE_FOLDER = 'console-page'
-
-/** The real disk, with the page in the place where a build puts it. */
-class DiskWithPage extends HeldDisk implements Disposable {
-  readonly #folder = mkdtempSync(join(tmpdir(), 'tskeeper-page-'))
-
-  static async build(): Promise<DiskWithPage> {
-    const disk = new DiskWithPage()
-    await bundlePage(disk.#folder)
-    return disk
-  }
-
-  get names(): string[] {
-    return readdirSync(this.#folder)
-  }
-
-  override exists(path: string): boolean {
-    return super.exists(this.#place(path))
-  }
-
-  override readFile(path: string): Uint8Array {
-    return super.readFile(this.#place(path))
-  }
-
-  text(name: string): string {
-    return readFileSync(join(this.#folder, name), 'utf8')
-  }
-
-  #place(path: string): string {
-    return path.includes(`/${PAGE_FOLDER}/`) ? join(this.#folder, basename(path)) : path
-  }
-
-  [Symbol.dispose](): void {
-    rmSync(this.#folder, { recursive: true, force: true })
-  }
-}
+const PAGE_FOLDER = join(dirname(programOf()), 'console-page')
 
 /** XML namespaces, which browsers never load. */
 const NAMESPACE = /http:\/\/www\.w3\.org\/(2000\/svg|1999\/xhtml|1998\/Math\/MathML|1999\/xlink)/g
 
 test('the server serves the whole page, and forbids it to load anything from elsewhere', async () => {
-  using disk = await DiskWithPage.build()
-  await using server = await ServerFixture.start(ADMIN, { runtime: { ...nodeRuntime(), disk } })
+  await using server = await ServerFixture.start(ADMIN)
   const visitor = new ConsoleVisitor(server.consoleUrl)
   const page = await visitor.ask('')
   expect([page.status, page.headers['content-type'], page.headers['cache-control']]).toEqual([
@@ -386,12 +348,12 @@ test('the server serves the whole page, and forbids it to load anything from els
   expect(page.text).not.toMatch(/<script(?![^>]* src=)|<style|\son\w+=|\sstyle=/)
 
   const named = [...page.text.matchAll(/(?:src|href)="([^"]+)"/g)].map(([, name = '']) => name)
-  expect([...named, 'THIRD-PARTY-LICENSES.txt', 'index.html'].sort()).toEqual(disk.names.sort())
+  expect([...named, 'THIRD-PARTY-LICENSES.txt', 'index.html'].sort()).toEqual(readdirSync(PAGE_FOLDER).sort())
   for (const name of named) {
     const reply = await visitor.ask(name)
     expect([name, reply.status, reply.headers['x-content-type-options']]).toEqual([name, 200, 'nosniff'])
     expect(reply.headers['cache-control']).toContain('immutable')
-    expect(reply.text).toBe(disk.text(name))
+    expect(reply.text).toBe(readFileSync(join(PAGE_FOLDER, name), 'utf8'))
     expect(reply.text.replaceAll(NAMESPACE, '')).not.toMatch(/https?:\/\/|url\(|@import|\beval\(|new Function/)
   }
   for (const name of ['nowhere.js', '../page-files.ts', '%2e%2e/page-files.ts', 'index.html/x'])

@@ -1,12 +1,9 @@
-// Checks that this version reads the data of released versions. There is one directory for each release, written by
-// its server (`format-1` is from between the first two): `alone` by a standalone server, `member-1` to `member-3` by an ensemble that
-// changed its leader once, and `init` by the command of that name. `scripts/generate-data-fixtures.ts` describes the others.
+// Checks that this version reads everything that the released versions have stored.
 
 import { once } from 'node:events'
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { nodeRuntime as clientRuntime, connect, decodeText, READ_ACL, type ZooKeeper } from '@tskeeper/client'
 import { restoreMarkOf } from '@tskeeper/core'
 import { epochOf } from '@tskeeper/protocol/basics'
@@ -21,7 +18,7 @@ import {
   ScheduledJob,
   textCodec,
 } from '@tskeeper/recipes'
-import { nodeRuntime, type Runtime } from '@tskeeper/server'
+import { nodeRuntime } from '@tskeeper/server'
 import { generateDigest, NodeDisk } from '@tskeeper/server/internal/tools'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -40,7 +37,7 @@ import { lastDiskUserOf } from '../../../packages/storage/src/directory/disk-own
 import { FakeEnvironment } from '../../support/fake-environment.ts'
 import { ProcessEnsemble } from '../../support/process-ensemble.ts'
 import { withQueueFallback } from '../../support/queue-fallback.ts'
-import { type RawClient, SessionRefusedError } from '../../support/raw-client.ts'
+import { SessionRefusedError } from '../../support/raw-client.ts'
 import { frame, RawConnection } from '../../support/raw-connection.ts'
 import { RecordingLogger } from '../../support/recording-logger.ts'
 import { fourLetterWord } from '../../support/server-process.ts'
@@ -49,62 +46,22 @@ import { ADMIN } from '../admin-properties.ts'
 import { EnsembleFixture } from '../ensemble-fixture.ts'
 import { HOST, ServerFixture } from '../server-fixture.ts'
 import { ShellStage } from '../shell-stage.ts'
-
-const GOLDEN = fileURLToPath(new URL('../../../packages/storage/test/golden', import.meta.url))
-/** These add a timed pause, and job ids that tell when the job was first due. */
-const WITH_TIMED_IDS = ['0.11.0']
-/** These add a queue's limits, postponed jobs, the counts of waiting workers, the client's pins, and the folder `records`. */
-const WITH_LIMITS = ['0.10.0', ...WITH_TIMED_IDS]
-/** These add a queue's pause, and the worker's name in a claim. */
-const WITH_PAUSE = ['0.9.0', ...WITH_LIMITS]
-/** These add delayed jobs, an ensemble that awaits its restore, and the folders `saved` and `swapped`. */
-const WITH_DELAYS = ['0.7.0', '0.8.0', ...WITH_PAUSE]
-/** These add `diskRecord`, the marks of a restore and of a replacement, an archive, a `damaged` folder and more nodes of recipes. */
-const WITH_RECORD = ['0.6.0', ...WITH_DELAYS]
-/** These add what failures leave behind, and the records of `lock --once-per`. */
-const WITH_MISHAPS = ['0.5.0', ...WITH_RECORD]
-/** These add schedules, deduplication keys, resumptions, Keeper's writes and `init`. */
-const WITH_SCHEDULES = ['0.4.0', ...WITH_MISHAPS]
-/** These add the heartbeat, the nodes of recipes and an export. */
-const WITH_RECIPES = ['0.3.0', ...WITH_SCHEDULES]
-/** These add the journal, `memberId` and `set-aside`. */
-const WITH_JOURNAL = ['0.2.0', ...WITH_RECIPES]
-const FORMATS = ['0.1.0', 'format-1', ...WITH_JOURNAL]
-const PROPERTIES = { extendedTypesEnabled: true }
-
-test('each release before this one has a directory', () => {
-  const changelog = readFileSync(new URL('../../../CHANGELOG.md', import.meta.url), 'utf8')
-  const [, ...released] = [...changelog.matchAll(/^## (\d\S+)/gm)].map(([, version]) => version)
-  expect(FORMATS.filter((format) => format !== 'format-1')).toEqual(released.reverse())
-})
-
-async function expectWhole(client: RawClient): Promise<void> {
-  const text = async (path: string): Promise<string> => Buffer.from((await client.getData(path)).data ?? []).toString()
-  expect((await client.getChildren('/')).sort()).toEqual(
-    expect.arrayContaining(['closed', 'lasting', 'more', 'plain', 'zookeeper']),
-  )
-  expect(await text('/plain')).toBe('four')
-  expect((await client.exists('/plain'))?.version).toBe(2)
-  expect((await client.getChildren('/plain')).sort()).toEqual(['child', 'queue-0000000001', 'queue-0000000002'])
-  expect(await text('/lasting')).toBe('ttl')
-  expect(await text('/more')).toBe('3')
-  expect(await text('/zookeeper/quota/plain/zookeeper_limits')).toContain('count=100')
-  expect(await client.exists('/gone')).toBeNull()
-  await expect(client.getData('/closed')).rejects.toThrow()
-  await client.auth('digest', 'user:secret')
-  expect(await text('/closed')).toBe('private')
-}
-
-async function startOn(
-  format: string,
-  more: Readonly<Record<string, string>> = {},
-  name = 'alone',
-  runtime: Partial<Runtime> = {},
-): Promise<ServerFixture> {
-  const directory = mkdtempSync(join(tmpdir(), 'tskeeper-integration-'))
-  cpSync(join(GOLDEN, format, name), join(directory, 'data'), { recursive: true })
-  return await ServerFixture.start({ ...PROPERTIES, ...more }, { directory, runtime })
-}
+import {
+  expectWhole,
+  FORMATS,
+  GOLDEN,
+  PROPERTIES,
+  startOn,
+  WITH_DELAYS,
+  WITH_JOURNAL,
+  WITH_LIMITS,
+  WITH_MISHAPS,
+  WITH_PAUSE,
+  WITH_RECIPES,
+  WITH_RECORD,
+  WITH_SCHEDULES,
+  WITH_TIMED_IDS,
+} from './released-directories.ts'
 
 /** Rates and timed pauses follow the server's clock, and delays the client's. Both start `laterMs` after the directory was written. */
 async function connectWhenWritten(format: string, laterMs = 0): Promise<ZooKeeper> {
@@ -123,15 +80,6 @@ for (const format of FORMATS) {
     const code = await runCommand(['verify', join(GOLDEN, format, name)], environment)
     const hasOnlySnapshot = name === 'member-3' && ['0.1.0', '0.2.0'].includes(format)
     expect([code, environment.stdout]).toEqual([0, expect.stringContaining(hasOnlySnapshot ? ' 0 compared\n' : 'all equal')])
-  })
-
-  test(`a standalone server opens a directory of ${format} and accepts writes`, async () => {
-    await using server = await startOn(format)
-    const client = await server.connect()
-    await expectWhole(client)
-    await client.create('/next', 'x')
-    await server.restart()
-    expect(await (await server.connect()).exists('/next')).not.toBeNull()
   })
 
   test(`an ensemble opens the directories of ${format} and accepts writes`, async () => {

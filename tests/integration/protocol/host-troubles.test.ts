@@ -16,8 +16,8 @@ import { until, untilServing } from '../../support/waiting.ts'
 const HOST = '127.0.0.1'
 const TIMEOUT_MS = 90_000
 const inRepository = (path: string) => fileURLToPath(new URL(`../../../${path}`, import.meta.url))
-const RUNTIME = new URL('../../../packages/server/dist/runtime/node/', import.meta.url).href
-const DISK = new URL('../../../packages/storage/dist/disk/', import.meta.url).href
+const RUNTIME = new URL('../../../packages/server/src/runtime/node/', import.meta.url).href
+const DISK = new URL('../../../packages/storage/src/disk/', import.meta.url).href
 
 function folder() {
   const path = mkdtempSync(join(tmpdir(), 'tskeeper-host-'))
@@ -79,7 +79,7 @@ function crowd(port: number, count: number) {
 
 function script(lines: string, before = ':') {
   const path = join(folder(), 'script.mjs')
-  const imports = `import { diskStallDetector } from '${DISK}stall-detector.js'\nimport { NodeDisk } from '${DISK}node-disk.js'\nimport { NonBlockingStdio } from '${RUNTIME}non-blocking-stdio.js'`
+  const imports = `import { diskStallDetector } from '${DISK}stall-detector.ts'\nimport { NodeDisk } from '${DISK}node-disk.ts'\nimport { NonBlockingStdio } from '${RUNTIME}non-blocking-stdio.ts'`
   writeFileSync(path, `${imports}\n${lines}`)
   return launch('sh', ['-c', `${before}; exec "$@"`, 'sh', process.execPath, path])
 }
@@ -178,7 +178,7 @@ test.runIf(process.platform === 'linux')('file calls use the spare descriptors i
   const running = script(
     `import { closeSync, openSync, readdirSync } from 'node:fs'
     import { setTimeout } from 'node:timers/promises'
-    import { keepSpareDescriptors } from '${RUNTIME}node-runtime.js'
+    import { keepSpareDescriptors } from '${RUNTIME}node-runtime.ts'
     const count = () => readdirSync('/proc/self/fd').length
     const sync = () => new Promise((resolve) => new NodeDisk().syncDirectoryLater('${folder()}', resolve))
     keepSpareDescriptors()

@@ -1,7 +1,8 @@
 // Clients compete for a semaphore on three servers, while leaders crash, replies are lost and pipelined reads are delayed. Some
 // take free permits by the shortcut. Others always join the wait queue, count and then create, as kazoo does.
 
-import { internalChecks, retries, type Stat, silentLogger, ZooKeeper } from '@tskeeper/client'
+import { retries, type Stat, silentLogger, ZooKeeper } from '@tskeeper/client'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { type Lease, Lock, Semaphore } from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
 import { patchMethod } from '../../../packages/simulator/src/probe/patch-method.ts'
@@ -96,7 +97,7 @@ class Contest {
     const takesShortcut = index >= 2
     this.disturb(zk, link, below, takesShortcut)
     let request: bigint | null = null
-    const hooks = internalChecks.hooksOf(zk)
+    const hooks = hooksOf(zk)
     const create = hooks.createProtected.bind(hooks)
     hooks.createProtected = async (...args) => {
       const created = await create(...args)

@@ -1,4 +1,4 @@
-// Lists the branches of consensus, sessions and recovery that no seed reaches. V8 counts the blocks, and c8 maps them to the sources.
+// Lists the branches of consensus, sessions and recovery that no seed reaches. V8 counts the blocks, and c8 finds their lines.
 
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -20,7 +20,7 @@ const SOURCES = [
   'server/src/standalone-server',
 ]
 const JOBS = ['--jobs', `${availableParallelism()}`]
-const USAGE = `usage: sim:coverage [options]
+const USAGE = `usage: npm run sim -- coverage [options]
 
 Lists the branches that no seed reaches in ${SOURCES.join(', ')}.
 
@@ -54,12 +54,9 @@ function measure(): Record<string, FileCoverage> {
   const directory = mkdtempSync(join(tmpdir(), 'tskeeper-coverage-'))
   const counts = join(directory, 'counts')
   try {
-    runNode(['packages/simulator/dist/cli/main.js', '--seeds', options.seeds, ...JOBS], { NODE_V8_COVERAGE: counts })
-    runNode(['packages/simulator/dist/cli/run-consensus.js', '--seeds', options.schedules, ...JOBS], { NODE_V8_COVERAGE: counts })
-    const included = SOURCES.map((source) => `--include=packages/${source.replace('/src/', '/dist/')}`).flatMap((flag) => [
-      `${flag}/**`,
-      `${flag}.js`,
-    ])
+    runNode(['packages/simulator/src/cli/main.ts', '--seeds', options.seeds, ...JOBS], { NODE_V8_COVERAGE: counts })
+    runNode(['packages/simulator/src/cli/run-consensus.ts', '--seeds', options.schedules, ...JOBS], { NODE_V8_COVERAGE: counts })
+    const included = SOURCES.flatMap((source) => [`--include=packages/${source}/**`, `--include=packages/${source}.ts`])
     runNode([
       require.resolve('c8/bin/c8.js'),
       'report',

@@ -1,4 +1,4 @@
-// Checks the Promela models in `models/`: `npm run test:models`.
+// Checks the Promela models in `models/`: `npm run suite models`.
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
@@ -9,7 +9,7 @@ import { itemsOfShard } from '../../../packages/simulator/src/cli/shard.ts'
 import { search, searchesOf, type Verdict } from './spin.ts'
 
 const MODELS = fileURLToPath(new URL('../../../models', import.meta.url))
-const HELP = `usage: npm run test:models -- [--nightly] [--shard I/N] [MODEL...]
+const HELP = `usage: node tests/tools/models/run.ts [--nightly] [--shard I/N] [MODEL...]
 
 Checks the named models, such as "requests", or all in models/. With --shard, it runs only the I-th of N parts of each
 model's searches. These lines of a model list its searches:

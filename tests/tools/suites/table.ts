@@ -34,10 +34,10 @@ const CURATOR_AND_KAZOO = 'default-jdk-headless python3-kazoo python3-pure-sasl 
 const SWITCH_PACKAGES = `${APACHE} iproute2`
 const DISKS = `${APACHE} e2fsprogs perl iproute2`
 
-const COMPAT = 'npm run --silent test:compat -- --seed "$TSKEEPER_SEED"'
-const SWITCH = 'npm run --silent test:switch -- --seed "$TSKEEPER_SEED"'
+const COMPAT = 'node tests/compat/run.ts --seed "$TSKEEPER_SEED"'
+const SWITCH = 'node tests/compat/switch/run.ts --seed "$TSKEEPER_SEED"'
 const COMPARE_SPEED = 'node tests/compat/upgrade/compare-speed.ts'
-const FAULTS_PROGRAM = 'npm run --silent test:faults --'
+const FAULTS_PROGRAM = 'node tests/faults/run.ts'
 const FAULTS = `${FAULTS_PROGRAM} --seed "$TSKEEPER_SEED"`
 const QUICK_FAULTS = `${FAULTS} --size quick`
 
@@ -98,7 +98,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
   },
   { stage: 2, lane: 2, name: 'lint', command: 'npm run --silent lint' },
   { stage: 2, lane: 2, name: 'console', packages: 'chromium', command: 'npx vitest run --project console --reporter verbose' },
-  { stage: 2, lane: 1, name: 'models', packages: 'spin gcc libc6-dev', command: 'npm run --silent test:models' },
+  { stage: 2, lane: 1, name: 'models', packages: 'spin gcc libc6-dev', command: 'node tests/tools/models/run.ts' },
 
   // These spend much of their time waiting. The simulator takes the processor time that they leave.
   {
@@ -111,7 +111,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
   },
   { stage: 3, lane: 1, name: 'crashes', packages: DISKS, command: `${QUICK_FAULTS} --only ${CRASHES}` },
   // All planted bugs together would come close to a suite's time limit.
-  { stage: 3, lane: 1, name: 'other planted bugs', command: 'npm run --silent sim:mutants -- --quick --shard 2/2' },
+  { stage: 3, lane: 1, name: 'other planted bugs', command: 'npm run --silent sim -- mutants --quick --shard 2/2' },
   { stage: 3, lane: 2, name: 'random requests', packages: CLIENTS, command: `${COMPAT} --only differential` },
   { stage: 3, lane: 2, name: 'storm', threads: true, command: `${QUICK_FAULTS} --only ensemble-storm --rounds 5` },
   {
@@ -135,7 +135,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     stage: 3,
     lane: 2,
     name: 'failures and pairs',
-    command: 'nice -n 10 npm run --silent sim:matrix -- --seed 2 --pairs 25 --jobs 2',
+    command: 'nice -n 10 npm run --silent sim -- matrix --seed 2 --pairs 25 --jobs 2',
   },
   { stage: 3, lane: 3, name: 'recovery', packages: DISKS, command: `${QUICK_FAULTS} --only recovery` },
   { stage: 3, lane: 3, name: 'protocol', threads: true, packages: CLIENTS, command: `${COMPAT} --only protocol,kazoo` },
@@ -171,14 +171,14 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     command: `${COMPAT} --only mixed --case '^(?!.*(${NIGHTLY_MIXES}))'`,
   },
   { stage: 3, lane: 4, name: 'switch', threads: true, packages: SWITCH_PACKAGES, command: `${SWITCH} --sites 5` },
-  { stage: 3, lane: 5, name: 'planted bugs', command: 'npm run --silent sim:mutants -- --quick --shard 1/2' },
-  { stage: 3, lane: 5, name: 'planted bugs outside the simulator', command: 'npm run --silent node:mutants' },
+  { stage: 3, lane: 5, name: 'planted bugs', command: 'npm run --silent sim -- mutants --quick --shard 1/2' },
+  { stage: 3, lane: 5, name: 'planted bugs outside the simulator', command: 'node tests/faults/mutants/run.ts' },
   // The other failures run at night, with `faults`.
   { stage: 3, lane: 5, name: 'side jobs', command: `${FAULTS} --only 'with little room on all'` },
   { stage: 3, lane: 5, name: 'thread races', command: 'nice -n 10 npm run --silent sim -- --races 10' },
   // The scenarios that have failed before are part of `npm run test:all`: see `rare-schedules.test.ts`.
   { stage: 3, lane: 5, name: 'simulator', command: 'nice -n 10 npm run --silent sim -- --seeds 60 --from "$TSKEEPER_SEED"' },
-  { stage: 3, lane: 5, name: 'lasting states', command: 'nice -n 10 npm run --silent sim:states -- --quick' },
+  { stage: 3, lane: 5, name: 'lasting states', command: 'nice -n 10 npm run --silent sim -- states --quick' },
 
   // These have time limits, so they run alone.
   { stage: 4, lane: 1, name: 'partitions', threads: true, command: `${FAULTS} --only ensemble-partitions` },
@@ -228,34 +228,34 @@ export const NIGHTLY_SUITES: readonly NightlySuite[] = [
   {
     name: 'fault matrix',
     minutes: 13,
-    command: byShard(2, (shard) => `npm run sim:matrix -- --seed "$TSKEEPER_SEED" --shard ${shard}`),
+    command: byShard(2, (shard) => `npm run sim -- matrix --seed "$TSKEEPER_SEED" --shard ${shard}`),
   },
-  { name: 'all lasting states', minutes: 3, command: 'npm run sim:states' },
+  { name: 'all lasting states', minutes: 3, command: 'npm run sim -- states' },
   { name: 'storms of clients', minutes: 1, command: 'npm run sim -- --storms 20 --jobs 2 --from "$TSKEEPER_SEED"' },
   { name: 'lost ensembles', minutes: 8, command: 'npm run sim -- --disasters 1000 --jobs 2 --from "$TSKEEPER_SEED"' },
   { name: 'new thread races', minutes: 2, command: 'npm run sim -- --races 200 --jobs 2 --from "$TSKEEPER_SEED"' },
   {
     name: 'planted bugs from scratch',
     minutes: 4,
-    command: byShard(3, (shard) => `npm run sim:mutants -- --shard ${shard}`),
+    command: byShard(3, (shard) => `npm run sim -- mutants --shard ${shard}`),
   },
   {
     name: 'elections and Zab',
     minutes: 20,
-    command: `npm run sim:consensus -- --minutes 20 --jobs 2 --from "$TSKEEPER_SEED" --seeds ${SEEDS_PER_NIGHT}`,
+    command: `npm run sim -- consensus --minutes 20 --jobs 2 --from "$TSKEEPER_SEED" --seeds ${SEEDS_PER_NIGHT}`,
   },
   {
     name: 'planted bugs of elections and Zab',
     minutes: 24,
-    command: 'npm run sim:consensus -- --mutants --seeds 100000 --jobs 2',
+    command: 'npm run sim -- consensus --mutants --seeds 100000 --jobs 2',
   },
   {
     name: 'large models',
     minutes: 4,
     packages: 'spin gcc libc6-dev',
-    command: byShard(2, (shard) => `npm run test:models -- --nightly --shard ${shard}`),
+    command: byShard(2, (shard) => `node tests/tools/models/run.ts --nightly --shard ${shard}`),
   },
-  { name: 'unreached branches', minutes: 20, command: 'npm run sim:coverage' },
+  { name: 'unreached branches', minutes: 20, command: 'npm run sim -- coverage' },
   {
     name: 'history',
     minutes: 12,

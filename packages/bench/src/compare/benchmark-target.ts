@@ -1,7 +1,7 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { basename, isAbsolute, join, resolve } from 'node:path'
-import { UsageError } from '../command-line.ts'
-import { APACHE_JAR, apacheCommand, tskeeperCommand } from '../harness/server-setup.ts'
+import { UsageError } from '@tskeeper/harness/command-line'
+import { APACHE_JAR, apacheCommand, tskeeperCommand } from '@tskeeper/harness/server-setup'
 
 /** A kind of server: its name in the tables, and the command that runs it in the foreground. */
 export interface BenchmarkTarget {

@@ -8,7 +8,7 @@ import {
   parseCommandLine,
   parseRegexOption,
   textOption,
-} from '../command-line.ts'
+} from '@tskeeper/harness/command-line'
 
 /** The options of `npm run bench -- compare`: the two servers to compare, and the number and length of the runs. */
 export interface CompareOptions {

@@ -1,6 +1,6 @@
 import { dirname, join } from 'node:path'
-import { ProcessGroup } from '../harness/logged-process.ts'
-import { freePort } from '../harness/ports.ts'
+import { ProcessGroup } from '@tskeeper/harness/logged-process'
+import { freePort } from '@tskeeper/harness/ports'
 import { benchProgramPath, inheritedNodeFlags } from './load-process.ts'
 import type { ServerUnderLoad } from './measured-server.ts'
 import { LOOPBACK_HOST, probeWithRead, sleep } from './server-probes.ts'

@@ -7,13 +7,12 @@ export interface FailedLoad {
   readonly failed: string
 }
 
-/** The path of another benchmark program: its .ts file when running from source, otherwise its .js file. */
+/** The path of another benchmark program. */
 export function benchProgramPath(name: string): string {
-  const extension = import.meta.url.endsWith('.ts') ? '.ts' : '.js'
-  return fileURLToPath(new URL(`../${name}${extension}`, import.meta.url))
+  return fileURLToPath(new URL(`../${name}.ts`, import.meta.url))
 }
 
-/** The options with which this process runs TypeScript, for its child processes. */
+/** The options of Node with which this process runs, for its child processes. */
 export function inheritedNodeFlags(): string[] {
   return [...process.execArgv]
 }

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { freePort } from '../harness/ports.ts'
+import { freePort } from '@tskeeper/harness/ports'
 import type { BenchmarkTarget } from './benchmark-target.ts'
 import { type ExtraConfig, MeasuredServer, type ServerUnderLoad } from './measured-server.ts'
 import { proportionalSetSizeMb, residentMb } from './process-sampler.ts'

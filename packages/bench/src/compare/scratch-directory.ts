@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { killProcessesOnExit } from '../harness/logged-process.ts'
+import { killProcessesOnExit } from '@tskeeper/harness/logged-process'
 
 /** A directory for servers. When this process ends, also by a signal, the servers are killed and the directory is removed. */
 export function createScratchDirectory(name: string): string {

@@ -1,5 +1,12 @@
 /** `npm run bench -- etcd`: linearizable reads from three members of tskeeper and of etcd. See packages/bench/README.md. */
-import { integerAtLeast, numberAtLeast, numberOption, parseCommandLine, runWithUsageErrors, UsageError } from '../command-line.ts'
+import {
+  integerAtLeast,
+  numberAtLeast,
+  numberOption,
+  parseCommandLine,
+  runWithUsageErrors,
+  UsageError,
+} from '@tskeeper/harness/command-line'
 import { parseBenchmarkTarget } from '../compare/benchmark-target.ts'
 import { tableWithHeading } from '../compare/comparison-report.ts'
 import { untilMachineIdle } from '../compare/idle-machine.ts'

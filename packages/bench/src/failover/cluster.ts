@@ -1,5 +1,5 @@
+import type { ProcessGroup } from '@tskeeper/harness/logged-process'
 import type { MeasuredServer } from '../compare/measured-server.ts'
-import type { ProcessGroup } from '../harness/logged-process.ts'
 
 /** The failover benchmark's interface to a ZooKeeper or etcd cluster. Members are numbered from 0. */
 export interface FailoverCluster {

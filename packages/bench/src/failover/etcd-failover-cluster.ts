@@ -1,7 +1,7 @@
+import type { ProcessGroup } from '@tskeeper/harness/logged-process'
 import { LOOPBACK_HOST, sleep } from '../compare/server-probes.ts'
 import { ETCD_PUT_METHOD, EtcdCluster, encodeProtobufBytesField } from '../etcd/etcd-cluster.ts'
 import { GrpcConnection } from '../etcd/grpc-connection.ts'
-import type { ProcessGroup } from '../harness/logged-process.ts'
 import { FAILOVER_MEMBER_COUNT, type FailoverCluster, PAYLOAD_BYTES, type WriteClient } from './cluster.ts'
 
 const TIMEOUT_MS = 60000

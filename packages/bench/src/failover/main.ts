@@ -1,7 +1,14 @@
 /** `npm run bench -- failover`: what clients notice of a failover. docs/internals/benchmarks.md describes the method. */
 import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
-import { integerAtLeast, numberAtLeast, numberOption, readCommandLine, textOption, UsageError } from '../command-line.ts'
+import {
+  integerAtLeast,
+  numberAtLeast,
+  numberOption,
+  readCommandLine,
+  textOption,
+  UsageError,
+} from '@tskeeper/harness/command-line'
 import { checkTargetInstalled, parseBenchmarkTarget } from '../compare/benchmark-target.ts'
 import { tableWithHeading } from '../compare/comparison-report.ts'
 import { formatMachineInfo, readMachineInfo } from '../compare/machine-info.ts'

@@ -1,7 +1,7 @@
+import { freePort } from '@tskeeper/harness/ports'
 import type { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import type { MeasuredServer } from '../compare/measured-server.ts'
 import { LOOPBACK_HOST } from '../compare/server-probes.ts'
-import { freePort } from '../harness/ports.ts'
 import { ControlSession } from '../load/control-session.ts'
 import { HANDSHAKE_TIMEOUT_MS, SESSION_TIMEOUT_MS } from '../load/failover-load.ts'
 import type { ReplyFrame } from '../load/reply-frame.ts'

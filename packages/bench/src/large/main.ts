@@ -1,6 +1,6 @@
 /** `npm run bench -- large`: latency, memory and recovery times of a large ensemble. packages/bench/README.md describes the method. */
 import { join } from 'node:path'
-import { integerAtLeast, numberOption, readCommandLine, textOption, UsageError } from '../command-line.ts'
+import { integerAtLeast, numberOption, readCommandLine, textOption, UsageError } from '@tskeeper/harness/command-line'
 import { type BenchmarkTarget, checkTargetInstalled, parseBenchmarkTarget, withJavaHeap } from '../compare/benchmark-target.ts'
 import { tableWithHeading } from '../compare/comparison-report.ts'
 import { formatMachineInfo, readMachineInfo } from '../compare/machine-info.ts'

@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util'
+import { integerAtLeast, numberAtLeast, numberOption, textOption, UsageError } from '@tskeeper/harness/command-line'
 import { messageOf } from '@tskeeper/protocol/basics'
-import { integerAtLeast, numberAtLeast, numberOption, textOption, UsageError } from '../command-line.ts'
 import type { LoadLoopOptions } from './load-loop.ts'
 import type { ServerAddress } from './socket-transport.ts'
 

@@ -1,5 +1,5 @@
+import { UsageError } from '@tskeeper/harness/command-line'
 import { asError } from '@tskeeper/protocol/basics'
-import { UsageError } from '../command-line.ts'
 import { loadGeneratorHelpText, parseLoadOptions } from './load-options.ts'
 import { formatLoadReport, runLoad } from './load-run.ts'
 import { SocketTransport } from './socket-transport.ts'

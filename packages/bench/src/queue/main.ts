@@ -1,6 +1,6 @@
 /** `npm run bench -- queue`: the figures of the queue and the lock. packages/bench/README.md describes the method. */
 import { loadavg } from 'node:os'
-import { choiceOption, integerAtLeast, numberOption, readCommandLine } from '../command-line.ts'
+import { choiceOption, integerAtLeast, numberOption, readCommandLine } from '@tskeeper/harness/command-line'
 import { tableWithHeading } from '../compare/comparison-report.ts'
 import { createScratchDirectory } from '../compare/scratch-directory.ts'
 import { printLockRates } from './measure-locks.ts'

@@ -11,7 +11,7 @@ import type { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import { CheckedQueue, TIMEOUT_MS, until } from './checked-queue.ts'
 import { ClientProcess } from './client-process.ts'
 
-const COMMAND = fileURLToPath(new URL('../../../cli/dist/bundle/main.js', import.meta.url))
+const COMMAND = fileURLToPath(new URL('../../../../dist/bundle/main.js', import.meta.url))
 const [QUEUE_NAME, QUEUE_PATH, PROBE_PATH] = ['million', '/million', '/probe']
 const WORKERS = 3
 /** Slow jobs keep the backlog near its size until the last step. */

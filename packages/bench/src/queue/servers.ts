@@ -2,12 +2,12 @@
 
 import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
+import { LoggedProcess } from '@tskeeper/harness/logged-process'
+import { freePort } from '@tskeeper/harness/ports'
 import { parseBenchmarkTarget } from '../compare/benchmark-target.ts'
 import { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import { MeasuredServer, type ServerUnderLoad, stopAndDeleteData } from '../compare/measured-server.ts'
 import { LOOPBACK_HOST } from '../compare/server-probes.ts'
-import { LoggedProcess } from '../harness/logged-process.ts'
-import { freePort } from '../harness/ports.ts'
 import { until } from './checked-queue.ts'
 
 /** Allows the clients' default timeout, because dozens of workers that start together can each wait long for a processor. */

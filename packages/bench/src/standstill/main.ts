@@ -3,12 +3,12 @@ import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { choiceOption, integerAtLeast, numberOption, readCommandLine } from '../command-line.ts'
+import { choiceOption, integerAtLeast, numberOption, readCommandLine } from '@tskeeper/harness/command-line'
+import { freePort } from '@tskeeper/harness/ports'
 import { parseBenchmarkTarget } from '../compare/benchmark-target.ts'
 import { MeasuredServer } from '../compare/measured-server.ts'
 import { createScratchDirectory } from '../compare/scratch-directory.ts'
 import { fourLetterReply, LOOPBACK_HOST, sleep } from '../compare/server-probes.ts'
-import { freePort } from '../harness/ports.ts'
 import { SESSION_TIMEOUT_MS } from './bulk-client.ts'
 import { runStallScenarios } from './stall-scenarios.ts'
 
@@ -126,7 +126,7 @@ async function measure(members: readonly Member[], name: string, operation: () =
   console.log([name, ...(await longestTurnsMs(members)).map((ms) => ms.toFixed(0)), outcome, residentMb.toFixed(0)].join(' | '))
 }
 
-process.env['NODE_FLAGS'] = `${process.env['NODE_FLAGS'] ?? ''} --import=${new URL('turn-meter.js', import.meta.url).href}`
+process.env['NODE_FLAGS'] = `${process.env['NODE_FLAGS'] ?? ''} --import=${new URL('turn-meter.ts', import.meta.url).href}`
 const top = createScratchDirectory('bench-standstill')
 
 const members = await startMembers(top, settings.at === 'standalone' ? 1 : 3)

@@ -1,5 +1,5 @@
+import { UsageError } from '@tskeeper/harness/command-line'
 import { expect, test } from 'vitest'
-import { UsageError } from '../../src/command-line.ts'
 import { loadGeneratorHelpText, parseLoadOptions, WORKLOADS } from '../../src/load/load-options.ts'
 
 test('the defaults match the usage text', () => {

@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join, sep } from 'node:path'
 import type { Environment } from './environment.ts'
-import { moduleAncestorDirectory, relaunchArguments } from './program-paths.ts'
+import { programDirectory, relaunchArguments } from './program-paths.ts'
 
 /** The files that a launcher command uses. */
 export interface LaunchSettings {
@@ -93,8 +93,8 @@ export function isAutocreateDisabled(environment: Pick<Environment, 'variables'>
 function installationPrefix(variables: Environment['variables']): string {
   const binDirectory = nonEmptyOrNull(variables['ZOOBINDIR'])
   if (binDirectory !== null) return `${binDirectory}/..`
-  const root = moduleAncestorDirectory(4)
-  return root !== null && existsSync(join(root, 'bin', 'zkServer.sh')) ? root.replace(/\/$/, '') : '.'
+  const root = join(programDirectory(), '..', '..')
+  return existsSync(join(root, 'bin', 'zkServer.sh')) ? root : '.'
 }
 
 function defaultConfigDirectory(prefix: string): string {

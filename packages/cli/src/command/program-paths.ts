@@ -23,20 +23,16 @@ export function programDirectory(): string {
   return dirname(isExecutable() ? process.execPath : programFile())
 }
 
-/** An ancestor directory of this module. Null for a single executable, which can be installed anywhere. */
-export function moduleAncestorDirectory(levels: number): string | null {
-  return isExecutable() ? null : fileURLToPath(new URL('../'.repeat(levels), import.meta.url))
-}
-
-/** The directory of the manual. Null for `@tskeeper/cli`, the single file and the executable, which come without it. */
+/** The directory of the manual. Null for the single file and the executable, which come without it. */
 export function manualDirectory(): string | null {
-  // The root of the installation is one level up in the archive, and four in the sources and the npm package.
-  const roots = [1, 4].flatMap((levels) => moduleAncestorDirectory(levels) ?? [])
-  return roots.map((root) => join(root, 'docs')).find((docs) => existsSync(join(docs, 'using', 'divergence.md'))) ?? null
+  // The program is in `bundle` in the archive, and in `dist/bundle` in a checkout or the npm package.
+  const candidates = ['..', '../..'].map((root) => join(programDirectory(), root, 'docs'))
+  return candidates.find((docs) => existsSync(join(docs, 'using', 'divergence.md'))) ?? null
 }
 
-/** The entry file of the bundle. A single-file build, recognized by its `.mjs` extension, is its own entry. */
+/** The entry file of the bundle. A single-file build is its own entry, and the sources use the checkout's build. */
 function programFile(): string {
   const self = fileURLToPath(import.meta.url)
-  return self.endsWith('.mjs') ? self : fileURLToPath(new URL('../bundle/main.js', import.meta.url))
+  if (self.endsWith('.mjs')) return self
+  return fileURLToPath(new URL(self.endsWith('.ts') ? '../../../../dist/bundle/main.js' : './main.js', import.meta.url))
 }

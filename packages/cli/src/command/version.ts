@@ -4,7 +4,7 @@ import type { Environment } from './environment.ts'
 // Re-exported for dynamic imports, because importing `@tskeeper/server/internal/tools` dynamically would load all its exports.
 export { BUILT_ON, COMPATIBLE_RELEASE, SERVER_VERSION }
 
-/** The git commit, inlined by the bundlers (`scripts/install/commit.mjs`). Undefined in unbundled code. */
+/** The git commit, inlined by the bundler (`scripts/build/commit.ts`). Undefined in unbundled code. */
 declare const BUILD_COMMIT: string | null
 
 /**

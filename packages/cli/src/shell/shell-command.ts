@@ -1,7 +1,7 @@
 // `tskeeper shell` and bin/zkCli.sh: sets up the session and the terminal, and runs one command or reads commands from the input.
 
 import { isatty } from 'node:tty'
-import { internalChecks } from '@tskeeper/client'
+import { WITHOUT_PINS_OPTION } from '@tskeeper/client/internal/recipe-hooks'
 import { TextError } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
@@ -87,7 +87,7 @@ async function shellOptions(parsed: ShellArguments, settings: ConnectSettings, i
     ...session.options,
     sessionTimeoutMs: parsed.sessionTimeoutMs,
     readOnly: parsed.isReadOnlyAllowed,
-    ...(isZkCli && { [internalChecks.WITHOUT_PINS_OPTION]: true }),
+    ...(isZkCli && { [WITHOUT_PINS_OPTION]: true }),
   }
   // Skip the TLS preflight if only Apache's settings are used, so that its script starts and fails as with Apache's shell.
   if (isZkCli && !settings.asksForTls) return { servers, client }

@@ -1,6 +1,7 @@
 // Plans the copy of a subtree for `cp`, `mv` and `import`. It checks the target first, to avoid starting a write that must fail.
 
-import { internalChecks, type Stat, type ZooKeeper } from '@tskeeper/client'
+import { type Stat, type ZooKeeper } from '@tskeeper/client'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { type Acl, baseName, childPath, counterAfterName, Perm, PIN_NAME, parentPath, READ_ACL } from '@tskeeper/protocol'
 import { TIMED_PAUSE_NODE } from '@tskeeper/protocol/layouts'
 import { ShellError } from '../command/shell-error.ts'
@@ -96,7 +97,7 @@ export async function planSubtreeCopy(
       keptAcls.add(path)
     })
   const steps: PlanStep[] = []
-  const mayPin = target.mayOverwrite && internalChecks.hooksOf(target.client).addsPins
+  const mayPin = target.mayOverwrite && hooksOf(target.client).addsPins
   const pins = mayPin ? await findPins(target, wanted, present) : new Map<string, PlanStep>()
   for (const path of paths) {
     const record = wanted.get(path)

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 
-const PROGRAM = fileURLToPath(new URL('../../dist/bundle/main.js', import.meta.url))
+const PROGRAM = fileURLToPath(new URL('../../../../dist/bundle/main.js', import.meta.url))
 
 function digest(input: string, ...args: string[]): readonly [number | null, string] {
   const { status, stdout, stderr } = spawnSync(process.execPath, [PROGRAM, 'digest', ...args], { input, encoding: 'utf8' })

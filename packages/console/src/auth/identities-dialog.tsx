@@ -53,7 +53,10 @@ export function IdentitiesDialog({ visit, onChanged }: ReadersDialogProps): JSX.
           </button>
         </CredentialsForm>
         <MutationProblem problem={problem} />
-        <p class="hint">Enter a digest user, or a SASL user from the server's JAAS file. A wrong digest password is accepted, but grants no access. To correct it, add the user again.</p>
+        <p class="hint">
+          Enter a digest user, or a SASL user from the server's JAAS file. A wrong digest password is accepted, but grants no
+          access. To correct it, add the user again.
+        </p>
         <p class="hint">
           {visit.serverId === null
             ? 'Removing the users, or signing out, discards their passwords and your unsaved edits.'

@@ -46,8 +46,8 @@ export function SignInPage({ notice, onSignedIn }: SignInPageProps): JSX.Element
           Sign in
         </Button>
         <p class="hint">
-          The password is <code>console.password</code> in the server’s configuration. Without one, the server generates a token at each start and
-          writes it to its log.
+          The password is <code>console.password</code> in the server’s configuration. Without one, the server generates a token
+          at each start and writes it to its log.
         </p>
       </form>
     </main>

@@ -1,7 +1,17 @@
 import { HistoryField, type Sample } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX, TargetedPointerEvent } from 'preact'
-import { timeOfDayText, durationText } from '../text/quantities.ts'
-import { areaPath, CHART_SIZE, axesForCounts, gridLineValues, axesForLatencies, linePath, sampleAt, sampleFieldValues, scaleY } from './chart-geometry.ts'
+import { durationText, timeOfDayText } from '../text/quantities.ts'
+import {
+  areaPath,
+  axesForCounts,
+  axesForLatencies,
+  CHART_SIZE,
+  gridLineValues,
+  linePath,
+  sampleAt,
+  sampleFieldValues,
+  scaleY,
+} from './chart-geometry.ts'
 
 export interface ChartLine {
   readonly name: string
@@ -87,7 +97,12 @@ export function LineChart({ subject, lines, fromMs, toMs, pointed, onPoint }: Li
           {pointed !== null && <path class="chart-pointer" d={`M${pointed * CHART_SIZE} 0V${CHART_SIZE}`} />}
         </svg>
         {grid.map((value) => (
-          <span key={value} class="chart-scale" style={{ top: `${scaleY(value, frame) / (CHART_SIZE / 100)}%` }} aria-hidden="true">
+          <span
+            key={value}
+            class="chart-scale"
+            style={{ top: `${scaleY(value, frame) / (CHART_SIZE / 100)}%` }}
+            aria-hidden="true"
+          >
             {format(value)}
           </span>
         ))}

@@ -1,7 +1,7 @@
 import { HistoryField, type Sample } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { latencyText, compactNumberText } from '../text/quantities.ts'
+import { compactNumberText, latencyText } from '../text/quantities.ts'
 import { type ChartLine, type ChartMetric, LineChart } from './line-chart.tsx'
 
 /** The minimum length of the time axis, so that the few samples of a new server are not stretched over the chart. */
@@ -27,7 +27,8 @@ const SUBJECTS: readonly Subject[] = [
   },
   {
     title: 'Write latency',
-    meaning: 'The time from receiving a write to replying. It includes the disk syncs of a quorum and the network between the servers.',
+    meaning:
+      'The time from receiving a write to replying. It includes the disk syncs of a quorum and the network between the servers.',
     lines: [
       { field: HistoryField.WRITE_P50_MS, name: MEDIAN },
       { field: HistoryField.WRITE_P99_MS, name: SLOWEST },
@@ -82,7 +83,9 @@ export interface MemberSamples {
 /** For a single member, each chart shows all its series. For several members, each chart has one line per member. */
 export function SeriesCharts({ members }: { readonly members: readonly MemberSamples[] }): JSX.Element {
   const [pointed, setPointed] = useState<number | null>(null)
-  const times = members.flatMap(({ samples }) => [samples[0], samples.at(-1)].flatMap((sample) => sample?.[HistoryField.TIME_MS] ?? []))
+  const times = members.flatMap(({ samples }) =>
+    [samples[0], samples.at(-1)].flatMap((sample) => sample?.[HistoryField.TIME_MS] ?? []),
+  )
   const toMs = Math.max(...times, 0)
   const fromMs = Math.min(...times, toMs - SPAN_MS_MIN)
   const only = members.length === 1 ? members[0] : undefined
@@ -91,7 +94,9 @@ export function SeriesCharts({ members }: { readonly members: readonly MemberSam
       {SUBJECTS.map((subject) => (
         <LineChart
           key={subject.title}
-          subject={only === undefined && subject.kind === 'latency' ? { ...subject, title: `${subject.title}, ${SLOWEST}` } : subject}
+          subject={
+            only === undefined && subject.kind === 'latency' ? { ...subject, title: `${subject.title}, ${SLOWEST}` } : subject
+          }
           lines={
             only === undefined
               ? members.map((member) => memberLine(subject, member))

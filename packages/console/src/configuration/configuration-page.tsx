@@ -27,7 +27,12 @@ export function ConfigurationPage(): JSX.Element {
             <form class="filters" onSubmit={(event) => event.preventDefault()}>
               <label>
                 <span>Find</span>
-                <input type="search" value={filter} placeholder="setting name" onInput={({ currentTarget }) => setFilter(currentTarget.value)} />
+                <input
+                  type="search"
+                  value={filter}
+                  placeholder="setting name"
+                  onInput={({ currentTarget }) => setFilter(currentTarget.value)}
+                />
               </label>
             </form>
             <h2>Configured</h2>
@@ -92,7 +97,8 @@ function Settings({ settings }: { readonly settings: readonly SettingView[] }): 
             <code>{key}</code>
           </dt>
           <dd>
-            <code>{value ?? 'not set'}</code> {written !== null && <b class="tag written">written as {written === '' ? 'empty' : written}</b>}
+            <code>{value ?? 'not set'}</code>{' '}
+            {written !== null && <b class="tag written">written as {written === '' ? 'empty' : written}</b>}
           </dd>
           <dd class="meaning">{doc}</dd>
         </div>

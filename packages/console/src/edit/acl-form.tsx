@@ -1,11 +1,17 @@
-import type { AclEntryRequest, AclEntryView, NodeReply, SetAclReply, SetAclRequest } from '@tskeeper/server/internal/admin/console/api'
+import type {
+  AclEntryRequest,
+  AclEntryView,
+  NodeReply,
+  SetAclReply,
+  SetAclRequest,
+} from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useRef, useState } from 'preact/hooks'
 import { useMutation } from '../api/use-mutation.ts'
 import { Button } from '../layout/button.tsx'
 import { CredentialsForm, NO_CREDENTIALS } from '../layout/credentials-form.tsx'
 import { MutationProblem } from '../layout/mutation-problem.tsx'
-import { PERMISSIONS, aclText, identityText } from '../text/acl-text.ts'
+import { aclText, identityText, PERMISSIONS } from '../text/acl-text.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 
 interface AclFormProps {
@@ -32,7 +38,9 @@ export function AclForm({ path, acl, version, czxid, onChanged, onClose }: AclFo
   const userForm = useRef<HTMLFormElement>(null)
   // A user who is typed in counts even without a click on "Add user".
   const isTyping = typed.user !== '' || typed.password !== ''
-  const wanted = isTyping ? [...entries, { scheme: 'digest', id: typed.user, permissions: ALL, password: typed.password }] : entries
+  const wanted = isTyping
+    ? [...entries, { scheme: 'digest', id: typed.user, permissions: ALL, password: typed.password }]
+    : entries
   const addUser = (): void => {
     setEntries(wanted)
     setTyped(NO_CREDENTIALS)
@@ -44,12 +52,14 @@ export function AclForm({ path, acl, version, czxid, onChanged, onClose }: AclFo
     setSeen({ version, czxid })
     forget()
   }
-  const replace = (index: number, entry: AclEntryRequest): void => setEntries(entries.map((each, at) => (at === index ? entry : each)))
+  const replace = (index: number, entry: AclEntryRequest): void =>
+    setEntries(entries.map((each, at) => (at === index ? entry : each)))
   const save = (event: Event): void => {
     event.preventDefault()
     if (isTyping && userForm.current?.reportValidity() !== true) return
     const request: SetAclRequest = { path, acl: wanted, ...seen }
-    const isApplied = (node: NodeReply | null): boolean => node?.stat.aversion === seen.version + 1 && aclText(node.acl) === aclText(wanted)
+    const isApplied = (node: NodeReply | null): boolean =>
+      node?.stat.aversion === seen.version + 1 && aclText(node.acl) === aclText(wanted)
     const done = (reply: SetAclReply): void => {
       onChanged()
       if (reply.warning === undefined) onClose()

@@ -9,7 +9,7 @@ import { EscapedText } from '../text/escaped-text.tsx'
 import { diffLines } from '../text/line-diff.ts'
 import { base64OfText } from '../text/node-data.ts'
 import type { Draft, NodeText } from './drafts.tsx'
-import { jsonErrorIntroducedByEdit, fromEditorText } from './editor-text.ts'
+import { fromEditorText, jsonErrorIntroducedByEdit } from './editor-text.ts'
 
 interface DataEditorProps {
   readonly path: string
@@ -86,7 +86,12 @@ export function DataEditor({ path, current, draft, onDraft, onChanged }: DataEdi
       {!hasChangedMeanwhile && <MutationProblem problem={problem} />}
       <footer>
         {/* The key replaces the button, so that the focus returns to the text and a second Enter does not cancel the edit. */}
-        <button key={isReviewing} type="button" data-takes-focus={isReviewing} onClick={isReviewing ? () => setReviewing(false) : onClose}>
+        <button
+          key={isReviewing}
+          type="button"
+          data-takes-focus={isReviewing}
+          onClick={isReviewing ? () => setReviewing(false) : onClose}
+        >
           {isReviewing ? 'Back' : 'Cancel'}
         </button>
         {isReviewing ? (

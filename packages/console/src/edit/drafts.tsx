@@ -26,7 +26,13 @@ type Drafts = ReadonlyMap<string, Draft>
 
 const DraftsContext = createContext<readonly [Drafts, (change: (before: Drafts) => Drafts) => void]>([new Map(), () => {}])
 
-export function DraftsProvider({ visit, children }: { readonly visit: Access['visit']; readonly children: ComponentChildren }): JSX.Element {
+export function DraftsProvider({
+  visit,
+  children,
+}: {
+  readonly visit: Access['visit']
+  readonly children: ComponentChildren
+}): JSX.Element {
   const state = useState<Drafts>(new Map())
   const owner = useRef<VisitReply | 'out'>('out')
   useLayoutEffect(() => {
@@ -53,7 +59,9 @@ function continues(before: VisitReply | 'out', now: VisitReply | 'out'): boolean
 export function useDraft(path: string): readonly [Draft | null, (draft: Draft | null) => void] {
   const [drafts, update] = useContext(DraftsContext)
   const setDraft = (draft: Draft | null): void =>
-    update((before) => (draft === null ? new Map([...before].filter(([each]) => each !== path)) : new Map(before).set(path, draft)))
+    update((before) =>
+      draft === null ? new Map([...before].filter(([each]) => each !== path)) : new Map(before).set(path, draft),
+    )
   return [drafts.get(path) ?? null, setDraft]
 }
 

@@ -38,7 +38,8 @@ export function NodeActions({ path, stat, isEphemeral, editing, isWatched, onWat
   // Ask first, because a browser does not show why a download was refused.
   const exportSubtree = async (): Promise<void> => {
     setRefusal(null)
-    if (await checkExport()) Object.assign(document.createElement('a'), { href: `api/export?${new URLSearchParams({ path })}`, download: '' }).click()
+    if (await checkExport())
+      Object.assign(document.createElement('a'), { href: `api/export?${new URLSearchParams({ path })}`, download: '' }).click()
   }
   const name = (
     <code>
@@ -48,7 +49,11 @@ export function NodeActions({ path, stat, isEphemeral, editing, isWatched, onWat
   return (
     <div class="node-actions" role="group" aria-label="Actions">
       <CopyButton label="Copy path" text={path} />
-      <button type="button" onClick={() => void exportSubtree()} title="Download this subtree with its ACLs, in the format of the shell’s import command">
+      <button
+        type="button"
+        onClick={() => void exportSubtree()}
+        title="Download this subtree with its ACLs, in the format of the shell’s import command"
+      >
         Export
       </button>
       <button type="button" aria-pressed={isWatched} onClick={onWatch}>

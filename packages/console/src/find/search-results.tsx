@@ -4,7 +4,7 @@ import { useQuery } from '../api/use-query.ts'
 import { ErrorMessage } from '../layout/error-message.tsx'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
-import { pluralize, countText } from '../text/quantities.ts'
+import { countText, pluralize } from '../text/quantities.ts'
 
 /** Searches the whole tree for a text. Leaving the page cancels the search on the server. */
 export function SearchResults({ text }: { readonly text: string }): JSX.Element {
@@ -28,8 +28,7 @@ function Found({ reply }: { readonly reply: SearchReply }): JSX.Element {
         {isComplete
           ? `Found in the name or data of ${countText(found.length)} of ${pluralize(nodeCount, 'node')}.`
           : `Showing the first ${countText(found.length)} matches. Enter a longer text to narrow the search.`}
-        {lockedCount > 0 &&
-          ` ACLs hide ${pluralize(lockedCount, 'subtree')} from you. You can add a user under “Reading as”.`}
+        {lockedCount > 0 && ` ACLs hide ${pluralize(lockedCount, 'subtree')} from you. You can add a user under “Reading as”.`}
       </p>
       {found.length > 0 && (
         <ul class="panel found">

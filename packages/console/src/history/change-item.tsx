@@ -8,7 +8,12 @@ import { bytesText, exactTimeText, zxidText } from '../text/quantities.ts'
 import { ClientName } from './client-name.tsx'
 
 const PREVIEW_LENGTH = 200
-const TONES: Readonly<Record<PastDeed['type'], string>> = { created: 'good', set: 'neutral', 'acl-set': 'warning', deleted: 'bad' }
+const TONES: Readonly<Record<PastDeed['type'], string>> = {
+  created: 'good',
+  set: 'neutral',
+  'acl-set': 'warning',
+  deleted: 'bad',
+}
 const DELETIONS = { request: 'Deleted', session: 'Deleted with its session', servers: 'Deleted by the servers' } as const
 const AUTHORS = { servers: 'by the servers', unknown: 'author unknown: the change is older than the logs' } as const
 

@@ -19,7 +19,8 @@ export function HistoryFooter({ reply, error, isReading, readOlder }: HistorySta
       )}
       <p class="hint">
         {changes.length === 0 && hiddenCount === 0 && 'No changes found. '}
-        {hiddenCount > 0 && `Earlier ACLs hide ${pluralize(hiddenCount, 'change')} from you. You can add a user under “Reading as”. `}
+        {hiddenCount > 0 &&
+          `Earlier ACLs hide ${pluralize(hiddenCount, 'change')} from you. You can add a user under “Reading as”. `}
         {reachMs === null ? 'The logs are empty.' : `The logs go back to ${timeText(reachMs)}.`}
         {hasGaps && ' They have gaps, so changes may be missing.'}
       </p>

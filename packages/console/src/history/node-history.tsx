@@ -1,16 +1,16 @@
-import type { VisitReply, StoryPiece, StoryReply } from '@tskeeper/server/internal/admin/console/api'
+import type { StoryPiece, StoryReply, VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import { readTime, TimeError } from '@tskeeper/server/internal/offline/time-format'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
+import { useQuery } from '../api/use-query.ts'
 import { DialogButton } from '../layout/dialog-button.tsx'
-import { pluralize, timeText, exactDurationText, exactTimeText } from '../text/quantities.ts'
+import { exactDurationText, exactTimeText, pluralize, timeText } from '../text/quantities.ts'
 import { ChangeItem } from './change-item.tsx'
-import { VersionDiff } from './version-diff.tsx'
 import { HistoryFooter } from './history-footer.tsx'
 import { RestorePanel } from './restore-panel.tsx'
 import { useHistory } from './use-history.ts'
-import { isEphemeralCreation, isNodeDataVersion, changeKeyOf, type NodeDataVersion, versionName } from './versions.ts'
-import { useQuery } from '../api/use-query.ts'
+import { VersionDiff } from './version-diff.tsx'
+import { changeKeyOf, isEphemeralCreation, isNodeDataVersion, type NodeDataVersion, versionName } from './versions.ts'
 
 /** Most pages show times in whole seconds, so a time without a fraction includes its whole second. */
 const SECOND_END_MS = 999
@@ -54,13 +54,18 @@ export function NodeHistory({ path, editing, onRestored }: NodeHistoryProps): JS
   const changes = history.reply?.changes ?? []
   const versions = changes.filter(isNodeDataVersion)
   const to = picked.to ?? versions[0]
-  const from = picked.from ?? versions[versions.findIndex((each) => to !== undefined && changeKeyOf(each) === changeKeyOf(to)) + 1] ?? to
+  const from =
+    picked.from ?? versions[versions.findIndex((each) => to !== undefined && changeKeyOf(each) === changeKeyOf(to)) + 1] ?? to
   return (
     <>
       {history.reply !== null && <Explanation query={queryOf(path, until)} />}
       <section class="panel versions">
         <header class="panel-head">
-          <h2>{history.reply === null ? 'Changes' : `${pluralize(changes.length, 'change')}${history.reply.next === null ? '' : ', and older ones'}`}</h2>
+          <h2>
+            {history.reply === null
+              ? 'Changes'
+              : `${pluralize(changes.length, 'change')}${history.reply.next === null ? '' : ', and older ones'}`}
+          </h2>
           <form class="filters" onSubmit={show}>
             <label>
               <span>Up to</span>
@@ -126,12 +131,19 @@ interface VersionActionsProps {
 
 function VersionActions({ version, compared, onPick, onRestored }: VersionActionsProps): JSX.Element {
   const name = `${versionName(version)} of ${timeText(version.timeMs)}`
-  const isThis = (other: NodeDataVersion | undefined): boolean => other !== undefined && changeKeyOf(other) === changeKeyOf(version)
+  const isThis = (other: NodeDataVersion | undefined): boolean =>
+    other !== undefined && changeKeyOf(other) === changeKeyOf(version)
   return (
     <div class="version-actions">
       {SIDES.map((side) => (
         <label key={side} class="beside">
-          <input type="radio" name={side} aria-label={`Compare ${side} ${name}`} checked={isThis(compared[side])} onChange={() => onPick(side)} />
+          <input
+            type="radio"
+            name={side}
+            aria-label={`Compare ${side} ${name}`}
+            checked={isThis(compared[side])}
+            onChange={() => onPick(side)}
+          />
           <small>{side}</small>
         </label>
       ))}

@@ -76,7 +76,8 @@ export function RestorePanel({ version: { path, zxid, part }, onRestored, onClos
 }
 
 function consequenceText({ shape, warning, hasNewReaders }: RestorationReply): string {
-  if (shape === null) return 'Restoring creates a new version. The current version stays in the history, and the ACL and children do not change.'
+  if (shape === null)
+    return 'Restoring creates a new version. The current version stays in the history, and the ACL and children do not change.'
   const former = shape.kind === 'persistent' ? '' : ` (it was a ${shape.kind} node)`
   const acl = warning === undefined || hasNewReaders ? `, and with its last ACL: ${aclText(shape.acl)}.` : `. ${warning}`
   return `The node was deleted. It will be recreated as a persistent node${former}, without children${acl}`

@@ -54,7 +54,9 @@ export function SubtreeChanges({ path }: { readonly path: string }): JSX.Element
         </button>
       </header>
       <ol class="events">
-        {history.reply?.changes.map((change) => <ChangeItem key={changeKeyOf(change)} change={change} hasPath />)}
+        {history.reply?.changes.map((change) => (
+          <ChangeItem key={changeKeyOf(change)} change={change} hasPath />
+        ))}
       </ol>
       <HistoryFooter {...history} readOlder={readOlder} />
     </section>

@@ -1,14 +1,14 @@
 import type { VersionReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { RequestError, apiGet } from '../api/request.ts'
+import { apiGet, RequestError } from '../api/request.ts'
 import { useRetry } from '../api/use-retry.ts'
 import { ErrorMessage } from '../layout/error-message.tsx'
 import { DiffView } from '../text/diff-view.tsx'
 import type { DiffLine } from '../text/line-diff.ts'
 import { bytesOfBase64 } from '../text/node-data.ts'
 import { timeText } from '../text/quantities.ts'
-import { diffData, changeKeyOf, type NodeDataVersion, versionName } from './versions.ts'
+import { changeKeyOf, diffData, type NodeDataVersion, versionName } from './versions.ts'
 
 /** Shows the diff between two versions, or the whole data if both are the same version. */
 export function VersionDiff({ from, to }: { readonly from: NodeDataVersion; readonly to: NodeDataVersion }): JSX.Element {

@@ -15,7 +15,14 @@ interface DialogButtonProps {
 }
 
 /** A button that opens a dialog. */
-export function DialogButton({ label, fullLabel, title, isWide = false, isOffered = true, children }: DialogButtonProps): JSX.Element {
+export function DialogButton({
+  label,
+  fullLabel,
+  title,
+  isWide = false,
+  isOffered = true,
+  children,
+}: DialogButtonProps): JSX.Element {
   const [isOpen, setOpen] = useState(false)
   const close = (): void => setOpen(false)
   return (

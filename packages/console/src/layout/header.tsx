@@ -1,8 +1,8 @@
 import type { VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import type { LiveMetrics } from '../api/use-live-metrics.ts'
-import { type Route, routeHash } from '../route.ts'
 import { IdentitiesDialog } from '../auth/identities-dialog.tsx'
+import { type Route, routeHash } from '../route.ts'
 
 interface HeaderProps {
   readonly route: Route

@@ -8,7 +8,12 @@ import { MutationProblem } from '../layout/mutation-problem.tsx'
 /** The button that makes a follower the leader, after a confirmation. */
 export function LeaderTransferButton({ id, isOffered }: { readonly id: number; readonly isOffered: boolean }): JSX.Element {
   return (
-    <DialogButton label="Make leader" fullLabel={`Make leader: server ${id}`} title={`Make server ${id} the leader?`} isOffered={isOffered}>
+    <DialogButton
+      label="Make leader"
+      fullLabel={`Make leader: server ${id}`}
+      title={`Make server ${id} the leader?`}
+      isOffered={isOffered}
+    >
       {(close) => <Confirmation id={id} onClose={close} />}
     </DialogButton>
   )

@@ -1,9 +1,9 @@
 import type { MemberStatus, PassReply } from '@tskeeper/server/internal/admin/console/api'
-import type { JSX, ComponentChildren, TargetedMouseEvent } from 'preact'
+import type { ComponentChildren, JSX, TargetedMouseEvent } from 'preact'
+import { apiGet } from '../api/request.ts'
+import { countText, latencyText, zxidText } from '../text/quantities.ts'
 import { consoleAddress } from './console-address.ts'
 import { LeaderTransferButton } from './leader-transfer-button.tsx'
-import { countText, latencyText, zxidText } from '../text/quantities.ts'
-import { apiGet } from '../api/request.ts'
 
 interface MemberTableProps {
   readonly members: readonly MemberStatus[]
@@ -32,7 +32,12 @@ export function MemberTable({ members, mayEdit }: MemberTableProps): JSX.Element
       </thead>
       <tbody>
         {members.map((member) => (
-          <MemberRow key={member.id} member={member} mayEdit={mayEdit} consoleAddress={consoleAddress(member, members, location.port)} />
+          <MemberRow
+            key={member.id}
+            member={member}
+            mayEdit={mayEdit}
+            consoleAddress={consoleAddress(member, members, location.port)}
+          />
         ))}
       </tbody>
     </table>
@@ -54,7 +59,11 @@ function MemberRow({ member, mayEdit, consoleAddress: place }: MemberRowProps): 
       <th scope="row">
         <span class={`dot ${DOTS[state]}`} aria-hidden="true" />
         <span class="member-name">
-          {place === null || state === 'silent' || report?.software.startsWith('tskeeper') === false ? name : <ConsoleLink address={place}>{name}</ConsoleLink>}
+          {place === null || state === 'silent' || report?.software.startsWith('tskeeper') === false ? (
+            name
+          ) : (
+            <ConsoleLink address={place}>{name}</ConsoleLink>
+          )}
           {isSelf && id !== null && <em>this one</em>}
         </span>
         <small>
@@ -74,7 +83,11 @@ function MemberRow({ member, mayEdit, consoleAddress: place }: MemberRowProps): 
           <td data-label="Last transaction">
             <code>{zxidText(report.zxid)}</code> <small>{lagText(report.mode, report.lag)}</small>
           </td>
-          <td class="number" data-label="Latency" title="Average and maximum since the server started, or since the last srst command">
+          <td
+            class="number"
+            data-label="Latency"
+            title="Average and maximum since the server started, or since the last srst command"
+          >
             {report.latencyMs.max === 0 ? '–' : latencyText(report.latencyMs.average)}{' '}
             {report.latencyMs.max > 0 && <small>max {latencyText(report.latencyMs.max)}</small>}
           </td>

@@ -12,25 +12,30 @@ export function OldestRestorePointPanel(): JSX.Element | null {
   if (histories.size === 0) return null
   return (
     <section aria-labelledby="restorable">
-      <header class="section-head"><h2 id="restorable">Oldest restorable moment</h2></header>
-<div class="panel">
-      {[...histories.values()]
-        .sort((left, right) => left.id - right.id)
-        .map(({ id, isArchive, oldestMs, lostFromMs, gaps }) => (
-          <div key={id}>
-            <p>
-              {id === 0 ? 'This server' : `${isArchive ? 'Archive' : 'Server'} ${id}`}:{' '}
-              {oldestMs === undefined ? 'unknown' : oldestMs === null ? 'its latest state' : exactTimeText(oldestMs)}
-            </p>
-            {lostFromMs != null && <p class="problem-box">It has lost earlier moments: it should reach back to {exactTimeText(lostFromMs)}.</p>}
-            {gaps.map(({ afterZxid, lastZxid, fromMs, untilMs }) => (
-              <p key={afterZxid} class="problem-box">
-                It has a gap from {fromMs == null ? zxidText(afterZxid) : exactTimeText(fromMs)} to {untilMs == null ? zxidText(lastZxid) : exactTimeText(untilMs)}.
+      <header class="section-head">
+        <h2 id="restorable">Oldest restorable moment</h2>
+      </header>
+      <div class="panel">
+        {[...histories.values()]
+          .sort((left, right) => left.id - right.id)
+          .map(({ id, isArchive, oldestMs, lostFromMs, gaps }) => (
+            <div key={id}>
+              <p>
+                {id === 0 ? 'This server' : `${isArchive ? 'Archive' : 'Server'} ${id}`}:{' '}
+                {oldestMs === undefined ? 'unknown' : oldestMs === null ? 'its latest state' : exactTimeText(oldestMs)}
               </p>
-            ))}
-          </div>
-        ))}
-</div>
+              {lostFromMs != null && (
+                <p class="problem-box">It has lost earlier moments: it should reach back to {exactTimeText(lostFromMs)}.</p>
+              )}
+              {gaps.map(({ afterZxid, lastZxid, fromMs, untilMs }) => (
+                <p key={afterZxid} class="problem-box">
+                  It has a gap from {fromMs == null ? zxidText(afterZxid) : exactTimeText(fromMs)} to{' '}
+                  {untilMs == null ? zxidText(lastZxid) : exactTimeText(untilMs)}.
+                </p>
+              ))}
+            </div>
+          ))}
+      </div>
     </section>
   )
 }

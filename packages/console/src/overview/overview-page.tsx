@@ -1,13 +1,13 @@
-import { OldestRestorePointPanel } from './oldest-restore-point-panel.tsx'
 import type { VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import type { LiveMetrics } from '../api/use-live-metrics.ts'
 import { SeriesCharts } from '../chart/series-charts.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { useAllMembersQuery } from '../members/use-all-members-query.tsx'
-import { bytesText, pluralize, countText, durationText } from '../text/quantities.ts'
+import { bytesText, countText, durationText, pluralize } from '../text/quantities.ts'
 import { type HealthSummary, healthSummary, NOT_RESPONDING } from './health-summary.ts'
 import { MemberTable } from './member-table.tsx'
+import { OldestRestorePointPanel } from './oldest-restore-point-panel.tsx'
 
 const REFRESH_MS = 2000
 
@@ -40,8 +40,8 @@ export function OverviewPage({ live, editing }: OverviewPageProps): JSX.Element 
             <h2 id="lately">Recent activity</h2>
             <p>
               {pluralize(server.nodeCount, 'node')}, {bytesText(server.dataBytes)} · {pluralize(server.sessionCount, 'session')} ·{' '}
-              {countText(server.ephemeralCount)} ephemeral · this server: {pluralize(server.watchCount, 'watch', 'watches')}, up for{' '}
-              {durationText(server.uptimeMs)}
+              {countText(server.ephemeralCount)} ephemeral · this server: {pluralize(server.watchCount, 'watch', 'watches')}, up
+              for {durationText(server.uptimeMs)}
             </p>
           </div>
           {choice}

@@ -2,7 +2,7 @@ import type { RequestView } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
-import { pluralize, durationText } from '../text/quantities.ts'
+import { durationText, pluralize } from '../text/quantities.ts'
 import { fullOperationName } from './operation-text.ts'
 
 interface RequestTableProps {

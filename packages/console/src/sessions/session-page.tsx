@@ -5,7 +5,7 @@ import { AbsentMembers } from '../members/absent-members.tsx'
 import { useAllMembersQuery } from '../members/use-all-members-query.tsx'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
-import { agoText, pluralize, countText, exactDurationText, latencyText, timeText } from '../text/quantities.ts'
+import { agoText, countText, exactDurationText, latencyText, pluralize, timeText } from '../text/quantities.ts'
 import { connectedSinceMs } from './merged-sessions.ts'
 import { fullOperationName } from './operation-text.ts'
 
@@ -52,7 +52,10 @@ function SessionSummary({ server, reply }: MemberAnswer<SessionReply>): JSX.Elem
     details.push(
       ['Client', <code>{address}</code>],
       ['Connected since', timeText(sinceMs)],
-      ['Last request', lastAnswerMs === null ? 'none yet' : `${fullOperationName(lastOperation)}, ${agoText(lastAnswerMs, nowMs)}`],
+      [
+        'Last request',
+        lastAnswerMs === null ? 'none yet' : `${fullOperationName(lastOperation)}, ${agoText(lastAnswerMs, nowMs)}`,
+      ],
       ['Latency', `${latencyText(latencyMs.average)} on average, at most ${latencyText(latencyMs.max)}`],
       ['Waiting requests', countText(outstanding)],
       ['Packets', `${countText(received)} received, ${countText(sent)} sent`],
@@ -73,13 +76,25 @@ function SessionSummary({ server, reply }: MemberAnswer<SessionReply>): JSX.Elem
       </section>
       <div>
         <Paths title={pluralize(ephemerals.total, 'ephemeral node')} paths={ephemerals} nothing="This session owns no nodes." />
-        <Paths title={pluralize(watches.total, 'watched path')} paths={watches} nothing="No watches were found for this session." />
+        <Paths
+          title={pluralize(watches.total, 'watched path')}
+          paths={watches}
+          nothing="No watches were found for this session."
+        />
       </div>
     </div>
   )
 }
 
-function Paths({ title, paths, nothing }: { readonly title: string; readonly paths: PathsView; readonly nothing: string }): JSX.Element {
+function Paths({
+  title,
+  paths,
+  nothing,
+}: {
+  readonly title: string
+  readonly paths: PathsView
+  readonly nothing: string
+}): JSX.Element {
   const unshown = paths.total - paths.hiddenCount - paths.paths.length
   return (
     <section class="panel">

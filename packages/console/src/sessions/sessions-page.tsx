@@ -5,7 +5,7 @@ import { ErrorMessage } from '../layout/error-message.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { useAllMembersQuery } from '../members/use-all-members-query.tsx'
 import { routeHash } from '../route.ts'
-import { agoText, pluralize, countText, exactDurationText, latencyText } from '../text/quantities.ts'
+import { agoText, countText, exactDurationText, latencyText, pluralize } from '../text/quantities.ts'
 import { countSessions, mergeSessions, type SessionWithServer } from './merged-sessions.ts'
 import { fullOperationName } from './operation-text.ts'
 import { RequestTable } from './request-table.tsx'
@@ -71,7 +71,9 @@ export function SessionsPage(): JSX.Element {
         </form>
         <SessionTable sessions={sessions} />
         {merged.hasMore && <p class="nothing">The first {countText(sessions.length)} are shown.</p>}
-        {sessions.length === 0 && chosen.length > 0 && <p class="nothing">{filter === '' ? 'No sessions.' : 'No matching sessions.'}</p>}
+        {sessions.length === 0 && chosen.length > 0 && (
+          <p class="nothing">{filter === '' ? 'No sessions.' : 'No matching sessions.'}</p>
+        )}
       </section>
     </>
   )

@@ -4,11 +4,11 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 import type { LiveMetrics } from '../api/use-live-metrics.ts'
 import { useQuery } from '../api/use-query.ts'
 import { ClientName } from '../history/client-name.tsx'
-import { RadioGroup } from '../layout/radio-group.tsx'
 import { ErrorMessage } from '../layout/error-message.tsx'
+import { RadioGroup } from '../layout/radio-group.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { EscapedText } from '../text/escaped-text.tsx'
-import { timeOfDayText, pluralize, timeText } from '../text/quantities.ts'
+import { pluralize, timeOfDayText, timeText } from '../text/quantities.ts'
 import { describeEvent } from './event-description.ts'
 
 /** Refresh rarely, because each request reads the logs of the whole time span. */
@@ -54,7 +54,9 @@ export function TimelinePage({ live }: { readonly live: LiveMetrics }): JSX.Elem
         {reply === null && error === null && <p class="waiting">Querying the servers…</p>}
         {reply?.events.length === 0 && <p class="nothing">No events in this time span.</p>}
         <ol class="events">
-          {reply?.events.map((event) => <EventItem key={`${event.timeMs} ${event.type} ${event.servers.join()}`} event={event} />)}
+          {reply?.events.map((event) => (
+            <EventItem key={`${event.timeMs} ${event.type} ${event.servers.join()}`} event={event} />
+          ))}
         </ol>
         {reply?.hasMore === true && <p class="hint">This time span has more events. Only the newest of each kind are shown.</p>}
       </section>
@@ -65,7 +67,11 @@ export function TimelinePage({ live }: { readonly live: LiveMetrics }): JSX.Elem
 function summaryText(events: readonly EnsembleEvent[]): string {
   const count = (wanted: EnsembleEvent['type']): number => events.filter(({ type }) => type === wanted).length
   const lostCount = events.reduce((sum, { sessions }) => sum + sessions.length, 0)
-  return [pluralize(count('elected'), 'election'), pluralize(count('started'), 'start'), pluralize(lostCount, 'lost session')].join(' · ')
+  return [
+    pluralize(count('elected'), 'election'),
+    pluralize(count('started'), 'start'),
+    pluralize(lostCount, 'lost session'),
+  ].join(' · ')
 }
 
 function EventItem({ event }: { readonly event: EnsembleEvent }): JSX.Element {
@@ -90,7 +96,9 @@ function EventItem({ event }: { readonly event: EnsembleEvent }): JSX.Element {
         )}
         {sessions.length > 0 && (
           <details open={sessions.length <= OPEN_SESSIONS_MAX}>
-            <summary>{'toMs' in event ? `${pluralize(sessions.length, 'session')} expired, probably as a result` : 'Sessions'}</summary>
+            <summary>
+              {'toMs' in event ? `${pluralize(sessions.length, 'session')} expired, probably as a result` : 'Sessions'}
+            </summary>
             {sessions.map((session) => (
               <p key={session.session} class="hint">
                 <ClientName client={session} isAlive={false} />, ended at {timeOfDayText(session.timeMs)}

@@ -1,4 +1,10 @@
-import { type ClientLoad, type Gathered, type SubtreeSize, type TopReport, TopViewer } from '@tskeeper/server/internal/admin/console/api'
+import {
+  type ClientLoad,
+  type Gathered,
+  type SubtreeSize,
+  type TopReport,
+  TopViewer,
+} from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import { useQuery } from '../api/use-query.ts'
@@ -6,7 +12,7 @@ import { ErrorMessage } from '../layout/error-message.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
-import { bytesText, countText, durationText, compactNumberText } from '../text/quantities.ts'
+import { bytesText, compactNumberText, countText, durationText } from '../text/quantities.ts'
 
 /** The polling period equals the members' two-second measurement, so that no changes fall between two requests. */
 const PERIOD_MS = 2000
@@ -38,7 +44,11 @@ export function TopPage(): JSX.Element {
           <Table
             title="Busiest subtrees"
             head={['Subtree', 'Reads/s', 'Writes/s']}
-            rows={view.busiest.map(({ path, reads, writes }) => [pathCell(path), compactNumberText(reads), compactNumberText(writes)])}
+            rows={view.busiest.map(({ path, reads, writes }) => [
+              pathCell(path),
+              compactNumberText(reads),
+              compactNumberText(writes),
+            ])}
             ifEmpty="No requests for nodes."
           />
           <Table

@@ -2,7 +2,7 @@ import type { AclEntryView } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { AclForm } from '../edit/acl-form.tsx'
 import { DialogButton } from '../layout/dialog-button.tsx'
-import { permissionText, identityText } from '../text/acl-text.ts'
+import { identityText, permissionText } from '../text/acl-text.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 
 interface AclPanelProps {

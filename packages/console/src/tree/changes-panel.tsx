@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks'
 import { useSubtreeFeed } from '../api/use-subtree-feed.ts'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
-import { timeOfDayText, countText } from '../text/quantities.ts'
+import { countText, timeOfDayText } from '../text/quantities.ts'
 
 /** Older changes are dropped from the list. */
 const DISPLAYED_MAX = 200

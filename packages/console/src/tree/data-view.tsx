@@ -1,16 +1,16 @@
 import type { VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
+import { decodeWellKnownNode } from '../decode/decode-node.ts'
 import { DataEditor } from '../edit/data-editor.tsx'
 import { StrandedDraft, useDraft } from '../edit/drafts.tsx'
 import { toEditorText } from '../edit/editor-text.ts'
-import { RadioGroup } from '../layout/radio-group.tsx'
 import { CopyButton } from '../layout/copy-button.tsx'
+import { RadioGroup } from '../layout/radio-group.tsx'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { type JsonToken, layOutJson } from '../text/json-layout.ts'
 import { bytesOfBase64, hexDump, textOfBytes } from '../text/node-data.ts'
 import { bytesText } from '../text/quantities.ts'
-import { decodeWellKnownNode } from '../decode/decode-node.ts'
 
 type Form = 'json' | 'text' | 'hex'
 
@@ -57,7 +57,11 @@ export function DataView({ path, data, length, version, czxid, editing, onWantAl
           </>
         )}
         {readOnlyReason === null && current !== null && !isEditing && (
-          <button type="button" data-takes-focus="true" onClick={() => setDraft({ base: current, typed: toEditorText(current.text) })}>
+          <button
+            type="button"
+            data-takes-focus="true"
+            onClick={() => setDraft({ base: current, typed: toEditorText(current.text) })}
+          >
             Edit
           </button>
         )}

@@ -6,6 +6,8 @@ import { useQuery } from '../api/use-query.ts'
 import { StrandedDraft, useDraft } from '../edit/drafts.tsx'
 import { NodeActions } from '../edit/node-actions.tsx'
 import { ErrorMessage } from '../layout/error-message.tsx'
+import { AbsentMembers } from '../members/absent-members.tsx'
+import { useAllMembersQuery } from '../members/use-all-members-query.tsx'
 import { type JobListChoice, routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { countText, exactDurationText } from '../text/quantities.ts'
@@ -15,8 +17,6 @@ import { DataView } from './data-view.tsx'
 import { NODE_KIND_DESCRIPTIONS, NodeIcon } from './node-icon.tsx'
 import { RecipeView } from './recipe-view.tsx'
 import { StatTable } from './stat-table.tsx'
-import { AbsentMembers } from '../members/absent-members.tsx'
-import { useAllMembersQuery } from '../members/use-all-members-query.tsx'
 
 const REFRESH_MS = 3000
 /** The amount of data that is loaded at first. A node can hold a megabyte. */
@@ -62,7 +62,15 @@ export function NodeView({ path, jobs, editing, onChildren }: NodeViewProps): JS
         {ttlMs !== null && `, ${exactDurationText(ttlMs)}`}: {NODE_KIND_DESCRIPTIONS[kind]}
       </p>
       <RecipeView key={path} path={path} jobs={jobs} childCount={stat.childCount} />
-      <NodeActions path={path} stat={stat} isEphemeral={kind === 'ephemeral'} editing={editing} isWatched={isWatched} onWatch={() => setWatched(!isWatched)} onChanged={refresh} />
+      <NodeActions
+        path={path}
+        stat={stat}
+        isEphemeral={kind === 'ephemeral'}
+        editing={editing}
+        isWatched={isWatched}
+        onWatch={() => setWatched(!isWatched)}
+        onChanged={refresh}
+      />
       {isWatched && <ChangesPanel path={path} />}
       <DataView
         path={path}
@@ -75,7 +83,14 @@ export function NodeView({ path, jobs, editing, onChildren }: NodeViewProps): JS
         onChanged={refresh}
       />
       <div class="node-columns">
-        <AclPanel path={path} acl={acl} version={stat.aversion} czxid={stat.czxid} canEdit={editing === 'on'} onChanged={refresh} />
+        <AclPanel
+          path={path}
+          acl={acl}
+          version={stat.aversion}
+          czxid={stat.czxid}
+          canEdit={editing === 'on'}
+          onChanged={refresh}
+        />
         <WatchesPanel path={path} />
         {quota !== null && <QuotaPanel quota={quota} />}
       </div>
@@ -88,7 +103,13 @@ export function NodeView({ path, jobs, editing, onChildren }: NodeViewProps): JS
 }
 
 function Unavailable({ path, error }: { readonly path: string; readonly error: RequestError }): JSX.Element {
-  if (error.code !== 'no such node') return <ErrorMessage error={error} hint={error.code === 'not allowed' ? 'Add a user with read permission under “Reading as”.' : ''} />
+  if (error.code !== 'no such node')
+    return (
+      <ErrorMessage
+        error={error}
+        hint={error.code === 'not allowed' ? 'Add a user with read permission under “Reading as”.' : ''}
+      />
+    )
   return (
     <p class="problem-box" role="alert">
       {error.message} <a href={routeHash({ page: 'history', path })}>Show its history</a>
@@ -100,7 +121,10 @@ function QuotaPanel({ quota }: { readonly quota: QuotaView }): JSX.Element {
   return (
     <section class="panel">
       <h2>
-        Quota of <code><EscapedText text={quota.path} /></code>
+        Quota of{' '}
+        <code>
+          <EscapedText text={quota.path} />
+        </code>
       </h2>
       <QuotaMeter limit={quota.count} unit="nodes" />
       <QuotaMeter limit={quota.bytes} unit="bytes" />
@@ -133,7 +157,9 @@ function WatchesPanel({ path }: { readonly path: string }): JSX.Element {
     <section class="panel">
       <h2>Watches</h2>
       {error !== null && <p class="nothing">{error.message}</p>}
-      {reply !== null && total === 0 && <p class="nothing">{reply.absent.length === 0 ? 'No client watches this node.' : 'No watches were found.'}</p>}
+      {reply !== null && total === 0 && (
+        <p class="nothing">{reply.absent.length === 0 ? 'No client watches this node.' : 'No watches were found.'}</p>
+      )}
       <ul class="plain">
         {watches.map((watch) => (
           <li key={`${watch.server} ${watch.session} ${watch.path}`}>

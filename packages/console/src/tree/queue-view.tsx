@@ -1,7 +1,14 @@
 // Shows a queue with its jobs and commands, and a table of several queues.
 
+import {
+  type CommandTarget,
+  type JobPageView,
+  type JobView,
+  type QueueState,
+  type RecipeReply,
+  shellQuote,
+} from '@tskeeper/server/internal/admin/console/api'
 import { limitsText } from '@tskeeper/server/internal/offline/limits-text'
-import { type CommandTarget, type JobPageView, type JobView, type QueueState, type RecipeReply, shellQuote } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { Button } from '../layout/button.tsx'
 import { CopyButton } from '../layout/copy-button.tsx'
@@ -37,14 +44,18 @@ export function QueueView({ queue, page, nowMs, choice, connectOptions }: QueueV
   // The choice is part of the URL, so that Back returns to it from a job.
   const choose = (chosen: typeof state, after: readonly string[]): void =>
     location.assign(routeHash({ page: 'tree', path, ...(chosen && { jobs: { state: chosen, cursors: after } }) }))
-  const counts = waiting === null ? { 'In the queue': total, Running: running, Failed: failed } : { Waiting: waiting, Running: running, Delayed: delayed, Failed: failed }
+  const counts =
+    waiting === null
+      ? { 'In the queue': total, Running: running, Failed: failed }
+      : { Waiting: waiting, Running: running, Delayed: delayed, Failed: failed }
   const command = (options: string): string => queueCommand(path, options, connectOptions)
   const next = page?.next ?? null
   return (
     <>
       {isPaused === true && (
         <p class="paused-box">
-          <b>Paused</b> {ago(pausedAtMs, nowMs)}. {pausedUntilMs !== null && <>The pause ends {ahead(pausedUntilMs, nowMs)}. </>}Workers take no jobs, but producers can still add them.
+          <b>Paused</b> {ago(pausedAtMs, nowMs)}. {pausedUntilMs !== null && <>The pause ends {ahead(pausedUntilMs, nowMs)}. </>}
+          Workers take no jobs, but producers can still add them.
         </p>
       )}
       {isPaused === null && <p class="paused-box">An ACL hides the pause of this queue.</p>}
@@ -68,9 +79,17 @@ export function QueueView({ queue, page, nowMs, choice, connectOptions }: QueueV
           </div>
         )}
       </dl>
-      {isPaused === false ? <Command purpose="pause the queue" text={command('--pause')} /> : <Command purpose="resume the queue" text={command('--resume')} />}
-      {limits !== null && 'invalidText' in limits && <Command purpose="correct the limits" text={command('--running-max 5 --rate none')} />}
-      {limits !== null && limitsText(limits) !== '' && <Command purpose="remove the limits" text={command('--running-max none --rate none')} />}
+      {isPaused === false ? (
+        <Command purpose="pause the queue" text={command('--pause')} />
+      ) : (
+        <Command purpose="resume the queue" text={command('--resume')} />
+      )}
+      {limits !== null && 'invalidText' in limits && (
+        <Command purpose="correct the limits" text={command('--running-max 5 --rate none')} />
+      )}
+      {limits !== null && limitsText(limits) !== '' && (
+        <Command purpose="remove the limits" text={command('--running-max none --rate none')} />
+      )}
       {(failed ?? 0) > 0 && <Command purpose="retry the failed jobs" text={command('--requeue all')} />}
       <div class="job-lists">
         <RadioGroup label="Jobs to list" options={LISTS} value={state} onChoose={(chosen) => choose(chosen, [])} />
@@ -109,19 +128,38 @@ function Overview({ queue, nowMs }: { readonly queue: QueueState; readonly nowMs
   const addresses = useAddresses(runningJobs)
   return (
     <>
-      <JobTable columns={['Running job', 'Worker', 'Started']} count={running} jobs={runningJobs} cellsOf={(job) => [<Worker job={job} addresses={addresses} />, ago(job.startedAtMs, nowMs)]} />
+      <JobTable
+        columns={['Running job', 'Worker', 'Started']}
+        count={running}
+        jobs={runningJobs}
+        cellsOf={(job) => [<Worker job={job} addresses={addresses} />, ago(job.startedAtMs, nowMs)]}
+      />
       {runningJobs.length > 0 && <AbsentMembers absent={addresses?.absent ?? []} missing="connections" />}
-      <JobTable columns={['Failed job', 'Reason', 'Failed']} count={failed} jobs={failures} cellsOf={(failure) => failureCells(failure, nowMs)} />
+      <JobTable
+        columns={['Failed job', 'Reason', 'Failed']}
+        count={failed}
+        jobs={failures}
+        cellsOf={(failure) => failureCells(failure, nowMs)}
+      />
     </>
   )
 }
 
 function failureCells({ reason, failedAtMs }: QueueState['failures'][number], nowMs: number): JSX.Element[] {
-  return [failedAtMs === null ? HIDDEN : reason === null ? <i>unknown</i> : <EscapedText text={reason} hasLines />, ago(failedAtMs, nowMs)]
+  return [
+    failedAtMs === null ? HIDDEN : reason === null ? <i>unknown</i> : <EscapedText text={reason} hasLines />,
+    ago(failedAtMs, nowMs),
+  ]
 }
 
 /** Shows why the selected job has failed. */
-export function FailedJob({ failure, nowMs }: { readonly failure: NonNullable<RecipeReply['failure']>; readonly nowMs: number }): JSX.Element {
+export function FailedJob({
+  failure,
+  nowMs,
+}: {
+  readonly failure: NonNullable<RecipeReply['failure']>
+  readonly nowMs: number
+}): JSX.Element {
   const [reason, failedAt] = failureCells(failure, nowMs)
   return (
     <section class="panel recipe" aria-label="Failed job">
@@ -146,7 +184,15 @@ export function FailedJob({ failure, nowMs }: { readonly failure: NonNullable<Re
   )
 }
 
-function JobList({ page: { state, jobs }, nowMs, isFirst }: { readonly page: JobPageView; readonly nowMs: number; readonly isFirst: boolean }): JSX.Element {
+function JobList({
+  page: { state, jobs },
+  nowMs,
+  isFirst,
+}: {
+  readonly page: JobPageView
+  readonly nowMs: number
+  readonly isFirst: boolean
+}): JSX.Element {
   const addresses = useAddresses(jobs)
   if (jobs.length === 0) return <p class="nothing">{`No ${isFirst ? '' : 'more '}${state} jobs.`}</p>
   const columns = {
@@ -163,7 +209,12 @@ function JobList({ page: { state, jobs }, nowMs, isFirst }: { readonly page: Job
   }
   return (
     <>
-      <JobTable columns={columns[state]} count={null} jobs={jobs} cellsOf={(job) => [<Payload payload={job.payload} />, ...detailsOf(job)]} />
+      <JobTable
+        columns={columns[state]}
+        count={null}
+        jobs={jobs}
+        cellsOf={(job) => [<Payload payload={job.payload} />, ...detailsOf(job)]}
+      />
       {state === 'running' && <AbsentMembers absent={addresses?.absent ?? []} missing="connections" />}
     </>
   )
@@ -185,7 +236,13 @@ function Payload({ payload }: Pick<JobView, 'payload'>): JSX.Element {
   )
 }
 
-function Worker({ job, addresses }: { readonly job: QueueState['runningJobs'][number]; readonly addresses: ReturnType<typeof useAddresses> }): JSX.Element {
+function Worker({
+  job,
+  addresses,
+}: {
+  readonly job: QueueState['runningJobs'][number]
+  readonly addresses: ReturnType<typeof useAddresses>
+}): JSX.Element {
   if (job.startedAtMs === null) return HIDDEN
   return (
     <div>
@@ -215,7 +272,12 @@ interface JobTableProps<Job> {
   readonly cellsOf: (job: Job) => readonly JSX.Element[]
 }
 
-function JobTable<Job extends { readonly id: string; readonly path: string }>({ columns, count, jobs, cellsOf }: JobTableProps<Job>): JSX.Element | null {
+function JobTable<Job extends { readonly id: string; readonly path: string }>({
+  columns,
+  count,
+  jobs,
+  cellsOf,
+}: JobTableProps<Job>): JSX.Element | null {
   if (jobs.length === 0) return null
   return (
     <>
@@ -250,23 +312,31 @@ export function QueueTable({ queues, connectOptions }: CommandTarget & { readonl
       <table class="cards queues">
         <Head columns={['Queue', 'Waiting', 'Running', 'Delayed', 'Failed', 'Limits', 'Oldest job', 'Command']} />
         <tbody>
-          {queues.map(({ path: each, waiting, running, delayed, failed, total, oldestAgeMs, isPaused, pausedUntilMs, limits }) => (
-            <tr key={each}>
-              <th scope="row">
-                <NodeLink path={each} text={each} /> {isPaused !== false && <b class="tag paused">{isPaused ? 'paused' : 'pause hidden'}</b>}
-                {pausedUntilMs !== null && ` until ${timeText(pausedUntilMs)}`}
-              </th>
-              <td data-label="Waiting">{waiting === null && total !== null ? `up to ${countText(total)}` : knownCount(waiting)}</td>
-              <td data-label="Running">{knownCount(running)}</td>
-              <td data-label="Delayed">{knownCount(delayed)}</td>
-              <td data-label="Failed">{knownCount(failed)}</td>
-              <td data-label="Limits">{limits === null ? HIDDEN : limitsText(limits) || 'none'}</td>
-              <td data-label="Oldest job">{oldestAgeMs === null ? '–' : durationText(oldestAgeMs)}</td>
-              <td data-label="Command">
-                <CopyButton label={isPaused === false ? 'Copy --pause' : 'Copy --resume'} text={queueCommand(each, isPaused === false ? '--pause' : '--resume', connectOptions)} />
-              </td>
-            </tr>
-          ))}
+          {queues.map(
+            ({ path: each, waiting, running, delayed, failed, total, oldestAgeMs, isPaused, pausedUntilMs, limits }) => (
+              <tr key={each}>
+                <th scope="row">
+                  <NodeLink path={each} text={each} />{' '}
+                  {isPaused !== false && <b class="tag paused">{isPaused ? 'paused' : 'pause hidden'}</b>}
+                  {pausedUntilMs !== null && ` until ${timeText(pausedUntilMs)}`}
+                </th>
+                <td data-label="Waiting">
+                  {waiting === null && total !== null ? `up to ${countText(total)}` : knownCount(waiting)}
+                </td>
+                <td data-label="Running">{knownCount(running)}</td>
+                <td data-label="Delayed">{knownCount(delayed)}</td>
+                <td data-label="Failed">{knownCount(failed)}</td>
+                <td data-label="Limits">{limits === null ? HIDDEN : limitsText(limits) || 'none'}</td>
+                <td data-label="Oldest job">{oldestAgeMs === null ? '–' : durationText(oldestAgeMs)}</td>
+                <td data-label="Command">
+                  <CopyButton
+                    label={isPaused === false ? 'Copy --pause' : 'Copy --resume'}
+                    text={queueCommand(each, isPaused === false ? '--pause' : '--resume', connectOptions)}
+                  />
+                </td>
+              </tr>
+            ),
+          )}
         </tbody>
       </table>
     </section>

@@ -38,7 +38,13 @@ export function useAddresses(contenders: readonly Pick<Contender, 'session'>[]):
   return error === null ? reply : null
 }
 
-export function Session({ contender, addresses }: { readonly contender: Pick<Contender, 'session' | 'isReadable'>; readonly addresses: Gathered<SessionAddresses> | null }): JSX.Element {
+export function Session({
+  contender,
+  addresses,
+}: {
+  readonly contender: Pick<Contender, 'session' | 'isReadable'>
+  readonly addresses: Gathered<SessionAddresses> | null
+}): JSX.Element {
   const { session, isReadable } = contender
   if (session === null) return isReadable ? <b class="tag">none: the node is persistent</b> : <>–</>
   const { answers = [], absent = [] } = addresses ?? {}

@@ -1,13 +1,21 @@
 // Shows the state of a recipe: its holders and wait queue, its shards by owner, its jobs, or a service's instances.
 
-import type { CommandTarget, Contender, LineState, PartitionerState, RecipeReply, RecipeSearchReply, ServiceView } from '@tskeeper/server/internal/admin/console/api'
+import type {
+  CommandTarget,
+  Contender,
+  LineState,
+  PartitionerState,
+  RecipeReply,
+  RecipeSearchReply,
+  ServiceView,
+} from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { useQuery } from '../api/use-query.ts'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { type JobListChoice, routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
-import { pluralize, countText, durationText } from '../text/quantities.ts'
+import { countText, durationText, pluralize } from '../text/quantities.ts'
 import { FailedJob, QueueTable, QueueView } from './queue-view.tsx'
 import { ago, Head, HIDDEN, knownCount, NodeLink, REFRESH_MS, Session, useAddresses } from './recipe-parts.tsx'
 
@@ -17,7 +25,14 @@ const POLLED_CHILDREN_MAX = 1000
 const SEARCH_REFRESH_MS = 5000
 const FRUITLESS_SEARCH_REFRESH_MS = 20_000
 
-const TITLES = { lock: 'Lock', election: 'Election', semaphore: 'Semaphore', shard: 'Shard', partitioner: 'Partitioner', queue: 'Queue' }
+const TITLES = {
+  lock: 'Lock',
+  election: 'Election',
+  semaphore: 'Semaphore',
+  shard: 'Shard',
+  partitioner: 'Partitioner',
+  queue: 'Queue',
+}
 
 interface RecipeViewProps {
   readonly path: string
@@ -29,7 +44,11 @@ export function RecipeView({ path, jobs, childCount }: RecipeViewProps): JSX.Ele
   const [wasRecipe, setWasRecipe] = useState(false)
   const after = jobs?.cursors.at(-1) ?? ''
   const query = jobs === undefined ? { path } : { path, jobs: jobs.state, after }
-  const { reply, error } = useQuery<RecipeReply & CommandTarget>('recipe', query, wasRecipe || childCount <= POLLED_CHILDREN_MAX ? REFRESH_MS : null)
+  const { reply, error } = useQuery<RecipeReply & CommandTarget>(
+    'recipe',
+    query,
+    wasRecipe || childCount <= POLLED_CHILDREN_MAX ? REFRESH_MS : null,
+  )
   const recipe = error === null ? (reply?.recipe ?? null) : null
   useEffect(() => setWasRecipe((before) => before || recipe !== null), [recipe])
   if (reply === null) return null
@@ -37,7 +56,10 @@ export function RecipeView({ path, jobs, childCount }: RecipeViewProps): JSX.Ele
     if (reply.failure !== undefined) return <FailedJob failure={reply.failure} nowMs={reply.nowMs} />
     if (reply.failedJobsOf !== undefined) return <FailedJobsHint queue={reply.failedJobsOf} />
     if (error === null && reply.service !== undefined) return <Service service={reply.service} nowMs={reply.nowMs} />
-    if (reply.exceededChildren !== null) return <p class="hint">With over {countText(reply.exceededChildren)} nodes, this one is not checked for locks and queues.</p>
+    if (reply.exceededChildren !== null)
+      return (
+        <p class="hint">With over {countText(reply.exceededChildren)} nodes, this one is not checked for locks and queues.</p>
+      )
     return childCount > 0 ? <RecipesBelow path={path} /> : null
   }
   // The previous reply stays until the next one arrives, and may be for another page.
@@ -49,14 +71,22 @@ export function RecipeView({ path, jobs, childCount }: RecipeViewProps): JSX.Ele
         {title} {recipe.path !== path && <NodeLink path={recipe.path} text={recipe.path} />}
       </h2>
       {recipe.kind === 'queue' ? (
-        <QueueView queue={recipe} page={isChosen ? reply.jobs?.page : undefined} nowMs={reply.nowMs} choice={jobs} connectOptions={reply.connectOptions} />
+        <QueueView
+          queue={recipe}
+          page={isChosen ? reply.jobs?.page : undefined}
+          nowMs={reply.nowMs}
+          choice={jobs}
+          connectOptions={reply.connectOptions}
+        />
       ) : recipe.kind === 'partitioner' ? (
         <Shards partitioner={recipe} />
       ) : (
         <Line line={recipe} nowMs={reply.nowMs} />
       )}
       {reply.isPartlyHidden && <p class="nothing">ACLs hide a part of it from you.</p>}
-      {reply.exceededChildren !== null && <p class="nothing">A part is left out: this view lists at most {countText(reply.exceededChildren)} nodes.</p>}
+      {reply.exceededChildren !== null && (
+        <p class="nothing">A part is left out: this view lists at most {countText(reply.exceededChildren)} nodes.</p>
+      )}
     </section>
   )
 }
@@ -79,7 +109,11 @@ function FailedJobsHint({ queue }: { readonly queue: string }): JSX.Element {
 
 function RecipesBelow({ path }: { readonly path: string }): JSX.Element | null {
   const [hasFound, setFound] = useState(false)
-  const { reply, error } = useQuery<RecipeSearchReply & CommandTarget>('recipes', { path }, hasFound ? SEARCH_REFRESH_MS : FRUITLESS_SEARCH_REFRESH_MS)
+  const { reply, error } = useQuery<RecipeSearchReply & CommandTarget>(
+    'recipes',
+    { path },
+    hasFound ? SEARCH_REFRESH_MS : FRUITLESS_SEARCH_REFRESH_MS,
+  )
   const isEmpty = error !== null || reply === null || reply.queues.length + reply.locks.length === 0
   useEffect(() => setFound((before) => before || !isEmpty), [isEmpty])
   if (isEmpty) return null
@@ -87,7 +121,9 @@ function RecipesBelow({ path }: { readonly path: string }): JSX.Element | null {
     <>
       {reply.queues.length > 0 && <QueueTable queues={reply.queues} connectOptions={reply.connectOptions} />}
       {reply.locks.length > 0 && <LockTable locks={reply.locks} />}
-      {reply.isIncomplete && <p class="hint">There may be more: the search left out nodes that are protected or too many. Open a deeper path.</p>}
+      {reply.isIncomplete && (
+        <p class="hint">There may be more: the search left out nodes that are protected or too many. Open a deeper path.</p>
+      )}
     </>
   )
 }
@@ -96,7 +132,11 @@ function LockTable({ locks }: { readonly locks: readonly LineState[] }): JSX.Ele
   const addresses = useAddresses(locks.flatMap(({ holders }) => holders.filter(({ name }) => name === '')))
   const holderOf = ({ holders: [first], holderCount }: LineState): JSX.Element | string => {
     if (first === undefined) return holderCount === 0 ? 'none' : 'unknown'
-    return first.isReadable && first.name === '' ? <Session contender={first} addresses={addresses} /> : <Name contender={first} />
+    return first.isReadable && first.name === '' ? (
+      <Session contender={first} addresses={addresses} />
+    ) : (
+      <Name contender={first} />
+    )
   }
   return (
     <section class="panel recipe" aria-label="Locks">
@@ -135,7 +175,8 @@ function Line({ line, nowMs }: { readonly line: LineState; readonly nowMs: numbe
   return (
     <>
       <p>
-        {holderCount === null ? 'Unknown holders' : pluralize(holderCount, holder)}, {waitingCount === null ? 'an unknown number' : countText(waitingCount)} waiting
+        {holderCount === null ? 'Unknown holders' : pluralize(holderCount, holder)},{' '}
+        {waitingCount === null ? 'an unknown number' : countText(waitingCount)} waiting
         {schedule && ` to take over, ${periodText(schedule.nextMs, nowMs)}`}
       </p>
       <table class="cards">
@@ -190,7 +231,9 @@ function Shards({ partitioner }: { readonly partitioner: PartitionerState }): JS
             const owner = owned[0]?.holders[0]
             return (
               <tr key={key}>
-                <th scope="row" class="owner">{owner !== undefined ? <Name contender={owner} /> : owned[0]?.holderCount === 0 ? 'No owner' : 'Unknown'}</th>
+                <th scope="row" class="owner">
+                  {owner !== undefined ? <Name contender={owner} /> : owned[0]?.holderCount === 0 ? 'No owner' : 'Unknown'}
+                </th>
                 <td data-label="Session">{owner === undefined ? '–' : <Session contender={owner} addresses={addresses} />}</td>
                 <td data-label="Shards">
                   <span class="recipe-parts">
@@ -213,7 +256,13 @@ function Shards({ partitioner }: { readonly partitioner: PartitionerState }): JS
   )
 }
 
-function Service({ service: { instances, unlistedCount }, nowMs }: { readonly service: ServiceView; readonly nowMs: number }): JSX.Element {
+function Service({
+  service: { instances, unlistedCount },
+  nowMs,
+}: {
+  readonly service: ServiceView
+  readonly nowMs: number
+}): JSX.Element {
   const addresses = useAddresses(instances)
   return (
     <section class="panel recipe" aria-label="Service">
@@ -242,7 +291,9 @@ function Service({ service: { instances, unlistedCount }, nowMs }: { readonly se
 
 function periodText(nextMs: number | null, nowMs: number): string {
   if (nextMs === null) return 'no further period'
-  return nextMs > nowMs ? `next period in ${durationText(nextMs - nowMs)}` : `a period was due ${durationText(nowMs - nextMs)} ago`
+  return nextMs > nowMs
+    ? `next period in ${durationText(nextMs - nowMs)}`
+    : `a period was due ${durationText(nowMs - nextMs)} ago`
 }
 
 function Name({ contender }: { readonly contender: Contender }): JSX.Element {

@@ -21,7 +21,11 @@ export function StatTable({ stat }: { readonly stat: StatView }): JSX.Element {
     ['cversion', countText(stat.cversion), 'children added and removed'],
     ['aversion', countText(stat.aversion), 'number of ACL changes'],
     ['ephemeralOwner', ownerText(stat.ephemeralOwner), 'session that owns the node'],
-    ['dataLength', `${countText(stat.dataLength)} B`, stat.dataLength < 1024 ? 'size of the data' : `size of the data: ${bytesText(stat.dataLength)}`],
+    [
+      'dataLength',
+      `${countText(stat.dataLength)} B`,
+      stat.dataLength < 1024 ? 'size of the data' : `size of the data: ${bytesText(stat.dataLength)}`,
+    ],
     ['numChildren', countText(stat.childCount), 'number of children'],
   ]
   return (

@@ -3,7 +3,7 @@ import { useRef } from 'preact/hooks'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { countText } from '../text/quantities.ts'
-import { parentPath, tabStopOf, visibleTreeRows, treeRowIndent, type TreeRow } from './expanded-nodes.ts'
+import { parentPath, type TreeRow, tabStopOf, treeRowIndent, visibleTreeRows } from './expanded-nodes.ts'
 import { NODE_KIND_DESCRIPTIONS, NodeIcon } from './node-icon.tsx'
 import type { TreeViewState } from './use-tree-view-state.ts'
 
@@ -34,7 +34,13 @@ export function TreeList({ tree, selected }: TreeListProps): JSX.Element {
       {rows.map((row, index) => (
         <li key={`${row.kind} ${row.path}`} role="none">
           {row.kind === 'node' ? (
-            <NodeRow row={row} tree={tree} isSelected={row.path === selected} isTabStop={row.path === tabStop} onKey={(event) => handleKey(event, row, index)} />
+            <NodeRow
+              row={row}
+              tree={tree}
+              isSelected={row.path === selected}
+              isTabStop={row.path === tabStop}
+              onKey={(event) => handleKey(event, row, index)}
+            />
           ) : (
             <button
               type="button"
@@ -110,7 +116,9 @@ function keyAction(
   tree: TreeViewState,
 ): number | (() => void) | null {
   const isOpen = row.kind === 'node' && row.isOpen
-  const parent = rows.findIndex(({ kind, path }) => kind === 'node' && path === (row.kind === 'more' ? row.path : parentPath(row.path)))
+  const parent = rows.findIndex(
+    ({ kind, path }) => kind === 'node' && path === (row.kind === 'more' ? row.path : parentPath(row.path)),
+  )
   switch (key) {
     case 'ArrowDown':
       return Math.min(index + 1, rows.length - 1)

@@ -1,17 +1,17 @@
 import type { VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
+import { useEffect, useState } from 'preact/hooks'
 import { FindBox } from '../find/find-box.tsx'
 import { SearchResults } from '../find/search-results.tsx'
 import { NodeHistory } from '../history/node-history.tsx'
 import { SubtreeChanges } from '../history/subtree-changes.tsx'
 import { type NodePage, type Route, routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
-import { pathsFromRoot, parentPath } from './expanded-nodes.ts'
+import { countText } from '../text/quantities.ts'
+import { parentPath, pathsFromRoot } from './expanded-nodes.ts'
 import { NodeView } from './node-view.tsx'
 import { TreeList } from './tree-list.tsx'
-import { useTreeViewState, type TreeViewState } from './use-tree-view-state.ts'
-import { useEffect, useState } from 'preact/hooks'
-import { countText } from '../text/quantities.ts'
+import { type TreeViewState, useTreeViewState } from './use-tree-view-state.ts'
 
 interface TreePageProps {
   readonly route: Route & { readonly page: NodePage | 'search' }
@@ -47,9 +47,22 @@ export function TreePage({ route, editing }: TreePageProps): JSX.Element {
                 </a>
               ))}
             </nav>
-            {route.page === 'tree' && <NodeView key={path} path={path} jobs={route.jobs} editing={editing} onChildren={(stat) => tree.compare(path, stat)} />}
+            {route.page === 'tree' && (
+              <NodeView
+                key={path}
+                path={path}
+                jobs={route.jobs}
+                editing={editing}
+                onChildren={(stat) => tree.compare(path, stat)}
+              />
+            )}
             {route.page === 'history' && (
-              <NodeHistory key={path} path={path} editing={editing} onRestored={() => tree.open(pathsFromRoot(path).at(-2) ?? '/')} />
+              <NodeHistory
+                key={path}
+                path={path}
+                editing={editing}
+                onRestored={() => tree.open(pathsFromRoot(path).at(-2) ?? '/')}
+              />
             )}
             {route.page === 'changes' && <SubtreeChanges key={path} path={path} />}
           </>
@@ -105,7 +118,12 @@ function ChildFilter({ path, tree }: { readonly path: string; readonly tree: Tre
       <span>
         Find among the {countText(total)} children of <code>{place}</code>
       </span>
-      <input type="search" value={text} placeholder="part of a name" onInput={({ currentTarget }) => setText(currentTarget.value)} />
+      <input
+        type="search"
+        value={text}
+        placeholder="part of a name"
+        onInput={({ currentTarget }) => setText(currentTarget.value)}
+      />
     </label>
   )
 }

@@ -12,7 +12,11 @@ interface SelectProps {
 export function Select({ label, value, options, onChange }: SelectProps): JSX.Element {
   return (
     <select aria-label={label} value={value} onChange={({ currentTarget }) => onChange(currentTarget.value)}>
-      {options.map(([one, text]) => <option key={one} value={one}>{text}</option>)}
+      {options.map(([one, text]) => (
+        <option key={one} value={one}>
+          {text}
+        </option>
+      ))}
     </select>
   )
 }
@@ -25,5 +29,11 @@ export function Button({ run, ...attributes }: ButtonProps): JSX.Element {
 
 export function MarkupParagraph({ text }: { readonly text: string }): JSX.Element {
   const pieces = text.split(/(\*[^*]+\*|`[^`]+`)/)
-  return <p>{pieces.map((one, at) => (at % 2 === 0 ? one : one[0] === '*' ? <dfn>{one.slice(1, -1)}</dfn> : <code>{one.slice(1, -1)}</code>))}</p>
+  return (
+    <p>
+      {pieces.map((one, at) =>
+        at % 2 === 0 ? one : one[0] === '*' ? <dfn>{one.slice(1, -1)}</dfn> : <code>{one.slice(1, -1)}</code>,
+      )}
+    </p>
+  )
 }

@@ -3,24 +3,32 @@
 import type { Machine } from '@tskeeper/simulator'
 import type { JSX } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import type { ServerInspector } from '../run/server-inspector.ts'
+import { secondsText } from '../run/format.ts'
 import type { PlaygroundRun } from '../run/playground-run.ts'
 import { Sandbox } from '../run/sandbox.ts'
+import type { ServerInspector } from '../run/server-inspector.ts'
 import type { RecordedMessage } from '../run/traffic-recorder.ts'
-import { secondsText } from '../run/format.ts'
-import type { PlaybackController } from './playback-controller.ts'
 import { Button, EscapedText, Select } from './controls.tsx'
+import type { PlaybackController } from './playback-controller.ts'
 
 /** The maximum number of messages drawn on one link, since more would overlap. The message list shows all. */
 const LINK_MESSAGES_MAX = 2
-const SPEEDS = [[0, 'Slow for messages'], [0.01, '100 × slower'], [0.1, '10 × slower'], [1, 'Real time'], [10, '10 × faster']] as const
+const SPEEDS = [
+  [0, 'Slow for messages'],
+  [0.01, '100 × slower'],
+  [0.1, '10 × slower'],
+  [1, 'Real time'],
+  [10, '10 × faster'],
+] as const
 
 type Point = readonly [x: number, y: number]
 const at = ([x, y]: Point): Record<string, string> => ({ left: `${x}px`, top: `${y}px` })
 const AXES = [0, 1] as const
 const STEPS = Array.from({ length: 19 }, (_, index) => 7 * (index - 9))
 /** The offsets by which a label may move to avoid another, shortest first. */
-const SHIFTS = STEPS.flatMap((dx) => STEPS.map((dy): Point => [dx, dy])).sort((one, other) => Math.hypot(...one) - Math.hypot(...other))
+const SHIFTS = STEPS.flatMap((dx) => STEPS.map((dy): Point => [dx, dy])).sort(
+  (one, other) => Math.hypot(...one) - Math.hypot(...other),
+)
 
 export function memberStateLabel({ role, machine }: ServerInspector): string {
   return machine.isHeldUp ? 'paused' : role === 'looking' ? 'no leader' : role
@@ -67,7 +75,8 @@ class Labels {
 
   /** Takes the free position that is nearest to the wanted one. Returns null if there is none nearby. */
   place([x, y]: Point, size: Point): Point | null {
-    const inside = (value: number, axis: 0 | 1): number => Math.min(Math.max(value, size[axis] / 2), this.frame[axis] - size[axis] / 2)
+    const inside = (value: number, axis: 0 | 1): number =>
+      Math.min(Math.max(value, size[axis] / 2), this.frame[axis] - size[axis] / 2)
     for (const [dx, dy] of SHIFTS) {
       const centre: Point = [inside(x + dx, 0), inside(y + dy, 1)]
       const isFree = this.boxes.every(([other, otherSize]) =>
@@ -111,15 +120,21 @@ export function EnsembleDiagram({ run, hasHeartbeats, selectedId, onSelect }: En
     const delayMs = Math.max(network.extraMs(from.address, to.address), network.extraMs(to.address, from.address))
     if (!isUsed && !isCut && clientMachines.includes(from)) return null
     const text = isCut ? '✕ cut' : delayMs > 0 ? 'slow link' : ''
-    const place = text === '' ? null : labels.place([(x1 + x2) / 2 + (isCut ? 0 : 64), (y1 + y2) / 2], [widthOf(text, 13) + 4, 18])
+    const place =
+      text === '' ? null : labels.place([(x1 + x2) / 2 + (isCut ? 0 : 64), (y1 + y2) / 2], [widthOf(text, 13) + 4, 18])
     return (
       <g key={from.name + to.name} class={isCut ? 'cut' : isUsed ? 'used' : ''}>
         <line x1={x1} y1={y1} x2={x2} y2={y2} />
-        {place && <text x={place[0]} y={place[1]}>{text}</text>}
+        {place && (
+          <text x={place[0]} y={place[1]}>
+            {text}
+          </text>
+        )}
       </g>
     )
   }
-  const isLed = (one: ServerInspector, other: ServerInspector): boolean => one === run.leader && other.isServing && other.role !== 'leader'
+  const isLed = (one: ServerInspector, other: ServerInspector): boolean =>
+    one === run.leader && other.isServing && other.role !== 'leader'
 
   const counts = new Map<string, number>()
   const envelope = (message: RecordedMessage): JSX.Element | null => {
@@ -141,7 +156,14 @@ export function EnsembleDiagram({ run, hasHeartbeats, selectedId, onSelect }: En
     const names = { 'aria-label': `${label}, from ${from.name} to ${to.name}`, 'aria-pressed': id === selectedId }
     // Select on pointer down, because a moving message would be gone before the click ends.
     return (
-      <Button key={id} class={`envelope ${family}`} style={at(place)} {...names} onPointerDown={() => onSelect(id)} run={() => onSelect(id)}>
+      <Button
+        key={id}
+        class={`envelope ${family}`}
+        style={at(place)}
+        {...names}
+        onPointerDown={() => onSelect(id)}
+        run={() => onSelect(id)}
+      >
         <EscapedText text={label} /> <i style={{ rotate: `${Math.atan2(dy, dx)}rad` }}>→</i>
       </Button>
     )
@@ -172,7 +194,11 @@ export function EnsembleDiagram({ run, hasHeartbeats, selectedId, onSelect }: En
       ))}
       {clientMachines.map((machine) => (
         <div key={machine.name} class="machine client" data-state={clientState(machine)} style={at(positionOf(machine))}>
-          <b><span>Client </span>{machine.name.split(' ')[1]}</b> <span>{clientState(machine)}</span>
+          <b>
+            <span>Client </span>
+            {machine.name.split(' ')[1]}
+          </b>{' '}
+          <span>{clientState(machine)}</span>
         </div>
       ))}
       {[...traffic.underWay].map(envelope)}
@@ -180,7 +206,13 @@ export function EnsembleDiagram({ run, hasHeartbeats, selectedId, onSelect }: En
   )
 }
 
-export function PlaybackControls({ player, run }: { readonly player: PlaybackController; readonly run: PlaygroundRun }): JSX.Element {
+export function PlaybackControls({
+  player,
+  run,
+}: {
+  readonly player: PlaybackController
+  readonly run: PlaygroundRun
+}): JSX.Element {
   const [draggedMs, drag] = useState<number | null>(null)
   const onSeek = (atMs: number): void => {
     drag(atMs)
@@ -190,8 +222,12 @@ export function PlaybackControls({ player, run }: { readonly player: PlaybackCon
   return (
     <div class="time">
       <div class="row">
-        <Button title="Back by one message" run={() => player.back()}>Back</Button>
-        <Button class="play" run={() => player.toggle()}>{player.isPlaying ? 'Stop time' : 'Run time'}</Button>
+        <Button title="Back by one message" run={() => player.back()}>
+          Back
+        </Button>
+        <Button class="play" run={() => player.toggle()}>
+          {player.isPlaying ? 'Stop time' : 'Run time'}
+        </Button>
         <Button run={() => player.forward()}>Next message</Button>
       </div>
       <div class="row slider">
@@ -200,7 +236,14 @@ export function PlaybackControls({ player, run }: { readonly player: PlaybackCon
       </div>
       <div class="row">
         <Select label="Speed" value={player.speed} options={SPEEDS} onChange={(speed) => (player.speed = Number(speed))} />
-        <label><input type="checkbox" checked={player.link.hasHeartbeats} onChange={({ currentTarget }) => void player.select({ hasHeartbeats: currentTarget.checked })} /> Heartbeats</label>
+        <label>
+          <input
+            type="checkbox"
+            checked={player.link.hasHeartbeats}
+            onChange={({ currentTarget }) => void player.select({ hasHeartbeats: currentTarget.checked })}
+          />{' '}
+          Heartbeats
+        </label>
       </div>
     </div>
   )

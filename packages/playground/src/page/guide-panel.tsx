@@ -2,12 +2,12 @@
 
 import type { JSX } from 'preact'
 import type { Lesson } from '../lessons/lesson.ts'
-import { LESSONS, type Permalink, formatPermalink, SEED_MAX } from '../permalink.ts'
+import { formatPermalink, LESSONS, type Permalink, SEED_MAX } from '../permalink.ts'
+import { secondsText } from '../run/format.ts'
 import type { Sandbox } from '../run/sandbox.ts'
 import { SimulatorRun } from '../run/simulator-run.ts'
-import { secondsText } from '../run/format.ts'
-import type { PlaybackController } from './playback-controller.ts'
 import { Button, EscapedText, MarkupParagraph, Select } from './controls.tsx'
+import type { PlaybackController } from './playback-controller.ts'
 
 type Props = { readonly player: PlaybackController }
 
@@ -29,7 +29,9 @@ function LessonGuide({ player, lesson, run }: Props & { readonly lesson: Lesson;
   const next = LESSONS[LESSONS.indexOf(lesson) + 1]
   // The button "Start again" vanishes, so the main button takes over the keyboard's focus.
   const again = (): void => void restart(player, {}).then(() => document.getElementById('next')?.focus())
-  const latest = run.isInStep ? run.recentEvents(4).filter(({ atMs }) => atMs > 0 && atMs >= Number(run.progress.at(-1)?.beganMs)) : []
+  const latest = run.isInStep
+    ? run.recentEvents(4).filter(({ atMs }) => atMs > 0 && atMs >= Number(run.progress.at(-1)?.beganMs))
+    : []
   const begin = (): void => {
     // Scroll the lesson to the top on a phone, where the diagram is below it.
     if (matchMedia('(max-width: 860px)').matches) document.getElementById('guide')?.scrollIntoView()
@@ -40,7 +42,8 @@ function LessonGuide({ player, lesson, run }: Props & { readonly lesson: Lesson;
   if (hasFailed) [label, onClick] = ['Start this lesson again', again]
   else if (run.isInStep && !player.isPlaying) [label, onClick] = ['Continue', () => void player.toggle()]
   else if (run.isInStep) [label, onClick] = ['Skip to the result', () => void player.finish()]
-  else if (!step) [label, onClick] = [next ? `Next: ${next.name}` : 'Next: Free play', () => location.assign(`#view=${next?.id ?? 'free'}`)]
+  else if (!step)
+    [label, onClick] = [next ? `Next: ${next.name}` : 'Next: Free play', () => location.assign(`#view=${next?.id ?? 'free'}`)]
   return (
     <>
       <h2 id="guide">{lesson.title}</h2>
@@ -53,10 +56,22 @@ function LessonGuide({ player, lesson, run }: Props & { readonly lesson: Lesson;
         <MarkupParagraph text={step?.text ?? lesson.summary} />
       </div>
       <div class="row">
-        <Button id="next" class={run.isInStep && player.isPlaying ? '' : 'main'} run={onClick}>{label}</Button>
-        {run.progress.length > 0 && !hasFailed && <Button class="quiet" run={again}>Start again</Button>}
+        <Button id="next" class={run.isInStep && player.isPlaying ? '' : 'main'} run={onClick}>
+          {label}
+        </Button>
+        {run.progress.length > 0 && !hasFailed && (
+          <Button class="quiet" run={again}>
+            Start again
+          </Button>
+        )}
       </div>
-      <ul class="latest">{latest.map(({ who, text }, index) => <li key={index}><b>{who}</b> <EscapedText text={text} /></li>)}</ul>
+      <ul class="latest">
+        {latest.map(({ who, text }, index) => (
+          <li key={index}>
+            <b>{who}</b> <EscapedText text={text} />
+          </li>
+        ))}
+      </ul>
     </>
   )
 }
@@ -81,7 +96,9 @@ function SeedForm({ player }: Props): JSX.Element {
   const { seed } = player.link
   return (
     <form class="row seed" onSubmit={onSubmit}>
-      <label>Seed <input key={seed} name="seed" type="number" min={0} max={SEED_MAX} defaultValue={seed} required /></label>
+      <label>
+        Seed <input key={seed} name="seed" type="number" min={0} max={SEED_MAX} defaultValue={seed} required />
+      </label>
       <button type="submit">Start again</button>
     </form>
   )
@@ -89,15 +106,26 @@ function SeedForm({ player }: Props): JSX.Element {
 
 function FreeGuide({ player }: Props): JSX.Element {
   const choice = (name: 'voters' | 'observers', options: [number, string][]): JSX.Element => (
-    <Select label={name} value={player.link[name]} options={options} onChange={(count) => restart(player, { [name]: Number(count) })} />
+    <Select
+      label={name}
+      value={player.link[name]}
+      options={options}
+      onChange={(count) => restart(player, { [name]: Number(count) })}
+    />
   )
   return (
     <>
       <h2 id="guide">Start another ensemble</h2>
       <MarkupParagraph text="*Voters* elect the leader, and a majority of them must store each write. An *observer* has a copy of the data and serves clients, but does not vote. The *seed* decides the random delays." />
       <div class="row">
-        {choice('voters', [3, 4, 5].map((count) => [count, `${count} voters`]))}
-        {choice('observers', [[0, 'no observer'], [1, '1 observer']])}
+        {choice(
+          'voters',
+          [3, 4, 5].map((count) => [count, `${count} voters`]),
+        )}
+        {choice('observers', [
+          [0, 'no observer'],
+          [1, '1 observer'],
+        ])}
       </div>
       <SeedForm player={player} />
     </>
@@ -109,11 +137,17 @@ function SimulatorGuide({ player, run }: Props & { readonly run: SimulatorRun })
   const open = (files: FileList | null): void => void (files?.[0] && player.openFile(files[0]))
   return (
     <>
-      <h2 id="guide">Simulator: <EscapedText text={player.file?.name ?? `seed ${player.link.seed}`} /></h2>
+      <h2 id="guide">
+        Simulator: <EscapedText text={player.file?.name ?? `seed ${player.link.seed}`} />
+      </h2>
       <MarkupParagraph text="This is a run of `npm run sim`, with its faults, clients and checks. It stops at the first broken guarantee, and you can step back from there." />
       <SeedForm player={player} />
-      <label class="file">Or a scenario's file: <input type="file" onChange={({ currentTarget }) => open(currentTarget.files)} /></label>
-      <Button id="next" class="main" run={() => player.finish()}>Run to the failure or the end</Button>
+      <label class="file">
+        Or a scenario's file: <input type="file" onChange={({ currentTarget }) => open(currentTarget.files)} />
+      </label>
+      <Button id="next" class="main" run={() => player.finish()}>
+        Run to the failure or the end
+      </Button>
       <div class="result" role="status">
         {outcome && (
           <p class={outcome.failure ? 'problem-box' : 'finding'}>

@@ -5,13 +5,13 @@ import type { Machine } from '@tskeeper/simulator'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { parseCommand } from '../run/commands.ts'
-import type { Link } from '../run/links.ts'
-import type { ServerInspector } from '../run/server-inspector.ts'
-import type { SandboxAction, Sandbox } from '../run/sandbox.ts'
 import { abbreviateUuidsInPath, zxidText } from '../run/format.ts'
+import type { Link } from '../run/links.ts'
+import type { Sandbox, SandboxAction } from '../run/sandbox.ts'
+import type { ServerInspector } from '../run/server-inspector.ts'
+import { Button, EscapedText, MarkupParagraph, Select } from './controls.tsx'
 import { memberStateLabel } from './ensemble-diagram.tsx'
 import type { PlaybackController } from './playback-controller.ts'
-import { Button, EscapedText, MarkupParagraph, Select } from './controls.tsx'
 
 const ENTRIES_SHOWN = 4
 const NODES_SHOWN = 40
@@ -28,8 +28,12 @@ export function ServerCard({ player, member }: Pick<Props, 'player'> & { readonl
     <section class="panel server-card" aria-label={`Server ${member.id}`}>
       <div class="row">
         <h2>Server {member.id}</h2>
-        <span class="badge" data-state={state}>{state}</span>
-        <small>epoch <b>{member.epoch}</b>, last zxid <b>{zxidText(member.lastZxid)}</b></small>
+        <span class="badge" data-state={state}>
+          {state}
+        </span>
+        <small>
+          epoch <b>{member.epoch}</b>, last zxid <b>{zxidText(member.lastZxid)}</b>
+        </small>
       </div>
       <h3>Log: the latest changes on its disk</h3>
       <ol class="log">
@@ -47,23 +51,36 @@ export function ServerCard({ player, member }: Pick<Props, 'player'> & { readonl
         {!tree?.length && <li class="nothing">{tree === null ? 'not in memory' : member.isTreeAhead ? TREE_AHEAD : 'empty'}</li>}
         {tree?.map(({ path, data, isEphemeral }) => (
           <li key={path}>
-            <code><EscapedText text={abbreviateUuidsInPath(path)} /></code>
+            <code>
+              <EscapedText text={abbreviateUuidsInPath(path)} />
+            </code>
             {data !== '' && <EscapedText text={`"${data}"`} />}
             {isEphemeral && <small>ephemeral</small>}
           </li>
         ))}
         {tree?.length === NODES_SHOWN && <li class="nothing">at most {NODES_SHOWN} nodes are shown</li>}
       </ul>
-      {player.sandbox && <Controls player={player} run={player.sandbox} machine={member.machine} canLead={state === 'follower'} />}
+      {player.sandbox && (
+        <Controls player={player} run={player.sandbox} machine={member.machine} canLead={state === 'follower'} />
+      )}
     </section>
   )
 }
 
 const idOf = ({ name }: Machine): string => name.split(' ')[1] ?? ''
 
-function Controls({ player, run, machine, canLead }: Props & { readonly machine: Machine; readonly canLead?: boolean }): JSX.Element {
+function Controls({
+  player,
+  run,
+  machine,
+  canLead,
+}: Props & { readonly machine: Machine; readonly canLead?: boolean }): JSX.Element {
   const button = (label: string, verb: Extract<SandboxAction, { length: 2 }>[0], isEnabled = true): JSX.Element => (
-    <Button aria-label={`${label}: ${machine.name}`} aria-disabled={!isEnabled} run={() => isEnabled && player.act([verb, idOf(machine)])}>
+    <Button
+      aria-label={`${label}: ${machine.name}`}
+      aria-disabled={!isEnabled}
+      run={() => isEnabled && player.act([verb, idOf(machine)])}
+    >
       {label}
     </Button>
   )
@@ -98,22 +115,37 @@ export function ClientCards({ player, run }: Props): JSX.Element {
   return (
     <section class="panel clients" aria-labelledby="clients">
       <h2 id="clients">Try it yourself</h2>
-      {run.steps.length === 0 && <p>Type commands, and kill, pause or cut off servers. Can you make them lose a committed write?</p>}
+      {run.steps.length === 0 && (
+        <p>Type commands, and kill, pause or cut off servers. Can you make them lose a committed write?</p>
+      )}
       <div class="row">
-        <Select label="Client" value={letter} options={run.clients.map((one) => [one.letter, `Client ${one.letter}`])} onChange={(one) => player.select({ client: one })} />
+        <Select
+          label="Client"
+          value={letter}
+          options={run.clients.map((one) => [one.letter, `Client ${one.letter}`])}
+          onChange={(one) => player.select({ client: one })}
+        />
         <Controls player={player} run={run} machine={client.machine} />
       </div>
       <form class="row" onSubmit={onSubmit}>
         <input name="line" aria-label={`Command for client ${letter}`} placeholder="create /a hello" {...PLAIN_TEXT} />
         <button type="submit">Send</button>
       </form>
-      {problem !== '' && <p class="problem-box" role="alert"><EscapedText text={problem} /></p>}
+      {problem !== '' && (
+        <p class="problem-box" role="alert">
+          <EscapedText text={problem} />
+        </p>
+      )}
       <ul class="calls" aria-live="polite">
         {client.calls.slice(-ENTRIES_SHOWN).map(({ line, result, error }, index) => (
-          <li key={index}><EscapedText text={`${line} → ${result ?? (error === null ? 'waiting…' : `fails: ${error}`)}`} /></li>
+          <li key={index}>
+            <EscapedText text={`${line} → ${result ?? (error === null ? 'waiting…' : `fails: ${error}`)}`} />
+          </li>
         ))}
       </ul>
-      <div class="hint"><MarkupParagraph text="`create /a text`, `create -e /a` (ephemeral), `create -s /a` (numbered), `get /a`, `get -w /a` (watches), `ls /`, `set /a text`, `delete /a`, `sync`, `lock /a`, `unlock`" /></div>
+      <div class="hint">
+        <MarkupParagraph text="`create /a text`, `create -e /a` (ephemeral), `create -s /a` (numbered), `get /a`, `get -w /a` (watches), `ls /`, `set /a text`, `delete /a`, `sync`, `lock /a`, `unlock`" />
+      </div>
       <LinkCutter player={player} run={run} />
     </section>
   )
@@ -129,8 +161,12 @@ function LinkCutter({ player, run }: Props): JSX.Element {
   return (
     <div class="row">
       <Select label="Link" value={chosen} options={options} onChange={(index) => choose(Number(index))} />
-      <Button run={() => player.act([isCut ? 'mend' : 'cut', idOf(link.from), idOf(link.to)])}>{isCut ? 'Repair' : 'Cut'} this link</Button>
-      <Button aria-disabled={!isAnyCut} run={() => isAnyCut && player.act(['heal'])}>Repair all links</Button>
+      <Button run={() => player.act([isCut ? 'mend' : 'cut', idOf(link.from), idOf(link.to)])}>
+        {isCut ? 'Repair' : 'Cut'} this link
+      </Button>
+      <Button aria-disabled={!isAnyCut} run={() => isAnyCut && player.act(['heal'])}>
+        Repair all links
+      </Button>
     </div>
   )
 }

@@ -1,4 +1,6 @@
 import { type Acl, afterChange, type DataInput, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import { pinAdvice } from '@tskeeper/client/internal/calls/pin-refusals'
 import {
   ACL_OPTIONS_RULE,
   checkRecipeArguments,
@@ -7,7 +9,6 @@ import {
   WAIT_METHOD_SIGNATURE,
   WAIT_OPTIONS_RULE,
 } from '../argument-rules.ts'
-import { checks } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { isContainer, pinContainer, pinOrWarn, validateRecipePath } from '../nodes/directory.ts'
 import { writeUnlessNodeReplaced } from '../nodes/guarded-write.ts'
@@ -95,7 +96,7 @@ export class Barrier {
         if (isZooKeeperError(error, 'NO_AUTH') && error.path === path) return
         if (isZooKeeperError(error, 'NO_AUTH') || isZooKeeperError(error, 'QUOTA_EXCEEDED')) {
           const risk = "the gate is shut, but without this pin it opens with the container's last child"
-          throw afterChange(error, `${risk}: ${checks.pinAdvice(error)}, and shut it again`)
+          throw afterChange(error, `${risk}: ${pinAdvice(error)}, and shut it again`)
         }
         if (!isZooKeeperError(error, 'NO_NODE')) throw error
       }

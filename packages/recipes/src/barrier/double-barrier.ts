@@ -9,6 +9,8 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import { expectingErrors, withCallerFrames } from '@tskeeper/client/internal/caller-stack'
 import {
   ACL_OPTION_RULES,
   checkRecipeArguments,
@@ -17,7 +19,6 @@ import {
   rules,
   WAIT_METHOD_SIGNATURE,
 } from '../argument-rules.ts'
-import { checks, expectingErrors } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { createEphemeral } from '../nodes/create-ephemeral.ts'
 import { childPath, listDirectory, rootClientOf, validateRecipePath } from '../nodes/directory.ts'
@@ -127,7 +128,7 @@ export class DoubleBarrier {
       try {
         const me = await this.#join(path, signal)
         const roundZxid = await this.#untilReady(me, signal)
-        return { leave: (wait) => checks.withCallerFrames(this.#leave(me, roundZxid, wait)) }
+        return { leave: (wait) => withCallerFrames(this.#leave(me, roundZxid, wait)) }
       } catch (error) {
         await this.#withdraw(path)
         if (!isContenderLost(error)) throw error

@@ -1,4 +1,5 @@
 import type { NodeValue, ZooKeeper } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
 import {
   CLEANUP_METHOD_SIGNATURE,
   checkRecipeArguments,
@@ -6,7 +7,6 @@ import {
   stringLikeRule,
   WAIT_METHOD_SIGNATURE,
 } from '../argument-rules.ts'
-import { checks } from '../client-internals.ts'
 import { validateRecipePath } from '../nodes/directory.ts'
 import type { CleanupOptions, WaitOptions } from '../session/cancellation.ts'
 import { ChildrenMirror, type ChildrenState, printingGetters } from './children-mirror.ts'

@@ -4,7 +4,7 @@
 // the log outweighs it. So a change takes constant time on average, and a snapshot that a program keeps holds no more than one log.
 
 import type { NodeValue, TreeObservation, ZooKeeper } from '@tskeeper/client'
-import { checks } from '../client-internals.ts'
+import { withJson } from '@tskeeper/client/internal/to-json'
 import { createTreeObservationSource } from './observation-sources.ts'
 import { WatchedCache } from './watched-cache.ts'
 
@@ -41,7 +41,7 @@ export class ChildrenSnapshot {
   /** Built at the first read. */
   get children(): ReadonlyMap<string, NodeValue> {
     if (this.#children !== null) return this.#children
-    const children = checks.withJson(new Map(this.#base))
+    const children = withJson(new Map(this.#base))
     for (const change of this.#log.slice(0, this.#changeCount)) apply(children, change)
     return (this.#children = children)
   }

@@ -1,10 +1,10 @@
 // The two kinds of observation that a `WatchedCache` can keep in memory.
 
 import type { NodeValue, Observation, Stat, TreeObservation, ZooKeeper } from '@tskeeper/client'
-import { checks } from '../client-internals.ts'
+import { THROWS_IF_TOO_LARGE_OPTION } from '@tskeeper/client/internal/recipe-hooks'
 import { parentPathOf } from '../nodes/directory.ts'
 
-const THROWING = { [checks.THROWS_IF_TOO_LARGE_OPTION]: true }
+const THROWING = { [THROWS_IF_TOO_LARGE_OPTION]: true }
 
 /** Observes a path, and compares observations. */
 export interface ObservationSource<O> {

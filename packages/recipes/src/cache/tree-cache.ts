@@ -1,6 +1,6 @@
 import type { NodeValue, TreeObservation, ZooKeeper } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
 import { CLEANUP_METHOD_SIGNATURE, checkRecipeArguments, rules, WAIT_METHOD_SIGNATURE } from '../argument-rules.ts'
-import { checks } from '../client-internals.ts'
 import type { CleanupOptions, WaitOptions } from '../session/cancellation.ts'
 import { createTreeObservationSource } from './observation-sources.ts'
 import { CACHE_ITERATOR_SIGNATURE, type FollowOptions, WatchedCache } from './watched-cache.ts'

@@ -1,6 +1,6 @@
 import { isZooKeeperError, type Stat, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
 import { type Rule, rules } from '../argument-rules.ts'
-import { checks } from '../client-internals.ts'
 import { childPath, readNode } from '../nodes/directory.ts'
 import { childrenOrEmpty } from '../nodes/protected-create.ts'
 import { logLoopFailure, sleepUntilRecheck } from '../session/background-loop.ts'
@@ -26,7 +26,7 @@ const OPTIONS = checks.endlessOptions<FollowOptions>({ signal: checks.signal, wa
 /** Iterators also accept an `AbortSignal` in place of the options object. Ignoring it would make the caller's loop run forever. */
 const SIGNAL_OR_OPTIONS: Rule = { check: (value, warn) => (isSignal(value) ? { signal: value } : OPTIONS.check(value, warn)) }
 
-export const CACHE_ITERATOR_SIGNATURE: { readonly throws: checks.rules.Signature } = { throws: { options: SIGNAL_OR_OPTIONS } }
+export const CACHE_ITERATOR_SIGNATURE: { readonly throws: rules.Signature } = { throws: { options: SIGNAL_OR_OPTIONS } }
 
 function isSignal(value: unknown): value is AbortSignal {
   return typeof Reflect.get(Object(value), 'addEventListener') === 'function'

@@ -9,6 +9,9 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
+import { loggerOf, warn, warnOfIncident } from '@tskeeper/client/internal/warning-logger'
 import {
   ACL_OPTIONS_RULE,
   CLEANUP_METHOD_SIGNATURE,
@@ -23,7 +26,6 @@ import {
 } from '../argument-rules.ts'
 import { NODE_OBSERVATION_SOURCE } from '../cache/observation-sources.ts'
 import { CACHE_ITERATOR_SIGNATURE, type FollowOptions, WatchedCache } from '../cache/watched-cache.ts'
-import { checks, loggerOf } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { isContainer, pinOrWarn, readNode, validateRecipePath } from '../nodes/directory.ts'
 import { writeUnlessNodeReplaced } from '../nodes/guarded-write.ts'
@@ -246,7 +248,7 @@ export class Configuration<T> {
     // Pin first, so that a crash cannot leave the value unpinned. A versioned write pins afterwards, because a wrong version must
     // change nothing.
     if (version === -1) await pinner.pin(signal)
-    const seen = checks.hooksOf(zk).justRead(this.path)
+    const seen = hooksOf(zk).justRead(this.path)
     const czxid = readCzxid ?? (seen?.version === version ? seen.czxid : undefined)
     // This read is pipelined with the write. It may fail, because a publisher needs no read permission.
     const reading = pinner.isTypeKnown ? null : zk.exists(this.path).catch(() => null)
@@ -400,13 +402,13 @@ class Subscription<T> implements ConfigurationSubscription<T> {
     using cancellation = new Cancellation(this.#zk, `waiting for ${this.#path}`, options)
     const { signal } = cancellation
     const path = this.#path
-    const warn = (): void => checks.warn(`${path} does not exist, so ready() waits until a value is published`, this.#zk)
+    const warnOfMissingNode = (): void => warn(`${path} does not exist, so ready() waits until a value is published`, this.#zk)
     let warning: TimerHandle | undefined
     try {
       for await (const { good, problem } of this.#follower.states(signal)) {
         if (good !== null) return good.value
         warning?.cancel()
-        if (problem === null) warning = this.#zk.runtime.timers.after(MISSING_MS, warn)
+        if (problem === null) warning = this.#zk.runtime.timers.after(MISSING_MS, warnOfMissingNode)
         else loggerOf(this.#zk).error(`${path} has an invalid value, so ready() waits for the next`, { error: problem })
       }
     } finally {
@@ -439,12 +441,12 @@ class Subscription<T> implements ConfigurationSubscription<T> {
     this.#deletion = null
     if (value === null && good !== null) {
       this.#deletion = new ZooKeeperError('NO_NODE', `${path} was deleted, so its subscription keeps the last value`, { path })
-      checks.warnOfIncident(this.#zk, 'deleted configuration', this.#deletion.message)
+      warnOfIncident(this.#zk, 'deleted configuration', this.#deletion.message)
     }
     try {
       return { good: value === null ? good : versioned(codec.decode(value.data), value.stat.version), problem: null, gap }
     } catch (error) {
-      checks.warnOfIncident(this.#zk, 'invalid configuration', `${path} has an invalid value, which its subscription ignores`, {
+      warnOfIncident(this.#zk, 'invalid configuration', `${path} has an invalid value, which its subscription ignores`, {
         error,
       })
       return { good, problem: error ?? new Error(`the codec of ${path} threw ${String(error)}`), gap }

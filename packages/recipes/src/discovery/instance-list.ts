@@ -1,5 +1,5 @@
+import * as queues from '@tskeeper/protocol/queues'
 import { ChildrenSnapshot } from '../cache/children-mirror.ts'
-import { queues } from '../client-internals.ts'
 import { decodeInstance, type ServiceInstance } from './service-instance.ts'
 
 /** Each single insertion moves the rest of the list, so more changes than this are sorted in together. */

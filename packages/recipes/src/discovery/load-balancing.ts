@@ -1,6 +1,6 @@
 import type { Random } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
 import { type Rule, rules } from '../argument-rules.ts'
-import { checks } from '../client-internals.ts'
 import type { ServiceInstance } from './service-instance.ts'
 
 /** The information that a load balancer can use. */

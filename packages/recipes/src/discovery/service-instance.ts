@@ -1,6 +1,6 @@
 import { decodeJson, encodeJson } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
 import { notPromiseRule, type OptionRuleTable, rules, stringLikeRule } from '../argument-rules.ts'
-import { checks } from '../client-internals.ts'
 
 /** One running provider of a service. */
 export interface ServiceInstance<P = unknown> {

@@ -1,4 +1,5 @@
 import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
 import {
   CLEANUP_METHOD_SIGNATURE,
   checkRecipeArguments,
@@ -9,7 +10,6 @@ import {
 } from '../argument-rules.ts'
 import { ChildrenMirror } from '../cache/children-mirror.ts'
 import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/watched-cache.ts'
-import { checks } from '../client-internals.ts'
 import { validateRecipePath } from '../nodes/directory.ts'
 import { Cancellation, type CleanupOptions, type WaitOptions } from '../session/cancellation.ts'
 import { InstanceList } from './instance-list.ts'

@@ -1,4 +1,5 @@
 import { makeUuid, type ZooKeeper } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
 import {
   ACL_OPTIONS_RULE,
   CLEANUP_METHOD_SIGNATURE,
@@ -10,7 +11,6 @@ import {
   WAIT_METHOD_SIGNATURE,
   WAIT_OPTIONS_RULE,
 } from '../argument-rules.ts'
-import { checks } from '../client-internals.ts'
 import { latestMaintainedNodeData, MaintainedNode, untilNodeCreated } from '../group/maintained-node.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { childPath, listDirectory, validateRecipePath } from '../nodes/directory.ts'

@@ -1,11 +1,12 @@
 import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import * as layouts from '@tskeeper/protocol/layouts'
 import {
   CLEANUP_METHOD_SIGNATURE,
   checkRecipeArguments,
   SIGNAL_ITERATOR_SIGNATURE,
   WAIT_METHOD_SIGNATURE,
 } from '../argument-rules.ts'
-import { checks, layouts } from '../client-internals.ts'
 import { acquireLease } from '../lock/acquire-lease.ts'
 import { HeldLease } from '../lock/held-lease.ts'
 import type { Lease } from '../lock/lease.ts'

@@ -1,7 +1,9 @@
 import { type Acl, decodeText, isZooKeeperError, type NodeValue, type ZooKeeper } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import { withJson } from '@tskeeper/client/internal/to-json'
+import * as layouts from '@tskeeper/protocol/layouts'
 import { ACL_OPTIONS_RULE, checkRecipeArguments, WAIT_METHOD_SIGNATURE } from '../argument-rules.ts'
 import { CACHE_ITERATOR_SIGNATURE, type FollowOptions, isUnreadable, pausesIterators } from '../cache/watched-cache.ts'
-import { checks, layouts } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import {
   childPath,
@@ -183,5 +185,5 @@ function isSame(one: LeaderInfo | null, other: LeaderInfo | null): boolean {
 }
 
 function leaderOf(path: string, { data, stat }: NodeValue): LeaderInfo {
-  return checks.withJson({ id: decodeText(data), path, fencingToken: stat.czxid })
+  return withJson({ id: decodeText(data), path, fencingToken: stat.czxid })
 }

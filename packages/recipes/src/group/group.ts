@@ -1,4 +1,6 @@
 import type { DataInput, ZooKeeper } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import { withJson } from '@tskeeper/client/internal/to-json'
 import {
   ACL_OPTIONS_RULE,
   checkRecipeArguments,
@@ -9,7 +11,6 @@ import {
 } from '../argument-rules.ts'
 import { ChildrenMirror, ChildrenSnapshot, printingGetters } from '../cache/children-mirror.ts'
 import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/watched-cache.ts'
-import { checks } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { childPath, listDirectory, validateRecipePath } from '../nodes/directory.ts'
 import { type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
@@ -101,7 +102,7 @@ function compare(earlier: ChildrenSnapshot, now: ChildrenSnapshot, gap: boolean)
   let members: GroupView['members'] | undefined
   return printingGetters({
     get members() {
-      return (members ??= checks.withJson(new Map([...now.children].map(([id, value]) => [id, value.data]))))
+      return (members ??= withJson(new Map([...now.children].map(([id, value]) => [id, value.data]))))
     },
     joined: replaced.filter(({ after }) => after !== undefined).map(({ name }) => name),
     left: replaced.filter(({ before }) => before !== undefined).map(({ name }) => name),

@@ -7,6 +7,9 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import { withJson } from '@tskeeper/client/internal/to-json'
+import { loggerOf, warn } from '@tskeeper/client/internal/warning-logger'
 import {
   ACL_OPTIONS_RULE,
   CLEANUP_METHOD_SIGNATURE,
@@ -15,7 +18,6 @@ import {
   WAIT_METHOD_SIGNATURE,
   WAIT_OPTIONS_RULE,
 } from '../argument-rules.ts'
-import { checks, loggerOf } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { createEphemeral } from '../nodes/create-ephemeral.ts'
 import { rootClientOf, validateRecipePath } from '../nodes/directory.ts'
@@ -282,7 +284,7 @@ export class MaintainedNode implements AsyncDisposable {
       if (watched === null) return
       const { data, stat } = watched.value
       if (stat.ephemeralOwner !== this.#zk.sessionId) {
-        checks.warn(occupiedWarning(this.path, stat), this.#zk)
+        warn(occupiedWarning(this.path, stat), this.#zk)
         this.#state.set({ type: 'occupied' })
         await unlessAborted(signal, watched.changed)
         return
@@ -293,7 +295,7 @@ export class MaintainedNode implements AsyncDisposable {
         this.#accept(this.#content)
         this.#wasPresent = true
         this.#failures = 0
-        this.#state.set(checks.withJson({ type: 'present', czxid: stat.czxid, revision }))
+        this.#state.set(withJson({ type: 'present', czxid: stat.czxid, revision }))
         await unlessAborted(this.#waking.signal, watched.changed).catch(() => undefined)
       } else {
         await this.#write(stat, signal)

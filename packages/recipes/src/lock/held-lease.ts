@@ -4,7 +4,7 @@
 // rejects with `LEASE_LOST`, unless the program knows of the loss, or takes care of it.
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks } from '../client-internals.ts'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import type { CleanupOptions } from '../session/cancellation.ts'
 import { type Lease, type Loss, makeOwnGetters } from './lease.ts'
 
@@ -47,7 +47,7 @@ export class HeldLease implements Lease {
 
   /** For a lease that the program has acquired. */
   static acquired(zk: ZooKeeper, inner: InnerLease): HeldLease {
-    return new HeldLease(inner, { zk, verdict: inner.startAudit(), sessionErrorCount: checks.hooksOf(zk).sessionErrorCount() })
+    return new HeldLease(inner, { zk, verdict: inner.startAudit(), sessionErrorCount: hooksOf(zk).sessionErrorCount() })
   }
 
   /** For a lease that a recipe holds and shows to the program, such as the term of a leader. */
@@ -92,7 +92,7 @@ export class HeldLease implements Lease {
 
   async #releaseAndReport({ zk, verdict, sessionErrorCount }: Unwatched): Promise<void> {
     const wasReported = this.#inner.isLossReported === true
-    const wasSessionLossReported = checks.hooksOf(zk).sessionErrorCount() > sessionErrorCount
+    const wasSessionLossReported = hooksOf(zk).sessionErrorCount() > sessionErrorCount
     await this.release()
     const loss = await verdict()
     if (loss === null || wasReported) return

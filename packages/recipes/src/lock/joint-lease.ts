@@ -1,6 +1,8 @@
 import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import { withCallerFrames } from '@tskeeper/client/internal/caller-stack'
+import { copyForTestSnapshot } from '@tskeeper/client/internal/to-json'
 import { LEASE_METHOD_SIGNATURES } from '../argument-rules.ts'
-import { checks } from '../client-internals.ts'
 import { awaitCleanup, type CleanupOptions } from '../session/cancellation.ts'
 import { LeaseLossSignal } from '../session/lease-loss-signal.ts'
 import { auditLease, HeldLease, type InnerLease } from './held-lease.ts'
@@ -53,7 +55,7 @@ export class JointLease implements InnerLease {
   }
 
   release(options?: CleanupOptions): Promise<void> {
-    this.#released ??= checks.withCallerFrames(this.#release())
+    this.#released ??= withCallerFrames(this.#release())
     return awaitCleanup(this.#zk, `the release of ${this.path}`, options, this.#released)
   }
 
@@ -64,7 +66,7 @@ export class JointLease implements InnerLease {
 
   toJSON(key?: string): object {
     const { path, leases } = this
-    if (key === undefined) return checks.copyForTestSnapshot(this)
+    if (key === undefined) return copyForTestSnapshot(this)
     return this.hasToken ? leaseAsJson(this, key, { leases }) : { path, leases }
   }
 

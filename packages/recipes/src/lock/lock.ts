@@ -1,4 +1,7 @@
 import type { DataInput, ZooKeeper } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import { withJson } from '@tskeeper/client/internal/to-json'
+import * as layouts from '@tskeeper/protocol/layouts'
 import {
   checkRecipeArguments,
   copiedDataRule,
@@ -9,7 +12,6 @@ import {
   WAIT_METHOD_SIGNATURE,
   WAIT_QUEUE_OPTION_RULES,
 } from '../argument-rules.ts'
-import { checks, layouts } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { childPath, listDirectory, readNode, validateRecipePath } from '../nodes/directory.ts'
 import { type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
@@ -137,5 +139,5 @@ export class Lock implements Acquirable {
 /** Reads a contender's node; null if it has gone. */
 export async function readContender(zk: ZooKeeper, path: string, signal: AbortSignal | null): Promise<Contender | null> {
   const value = await readNode(zk, path, signal)
-  return value === null ? null : checks.withJson({ path, data: value.data, sessionId: value.stat.ephemeralOwner })
+  return value === null ? null : withJson({ path, data: value.data, sessionId: value.stat.ephemeralOwner })
 }

@@ -1,6 +1,6 @@
 import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
 import { LOCK_METHOD_SIGNATURES, rules } from '../argument-rules.ts'
-import { checks } from '../client-internals.ts'
 import { Cancellation, untilDoneOrAborted, type WaitOptions, withDefaultDeadline } from '../session/cancellation.ts'
 import { HeldLease, withLease } from './held-lease.ts'
 import { JointLease, releaseAllLeases } from './joint-lease.ts'

@@ -12,8 +12,10 @@
 //   no reply, and the session was suspect at the end          lost, unless the client is connected and gets a reply soon
 
 import { isZooKeeperError, retries, TransactionError, ZooKeeperError } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import { withCallerFrames } from '@tskeeper/client/internal/caller-stack'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { LEASE_METHOD_SIGNATURES } from '../argument-rules.ts'
-import { checks } from '../client-internals.ts'
 import { childPath } from '../nodes/directory.ts'
 import { awaitCleanup, type CleanupOptions } from '../session/cancellation.ts'
 import { LeaseLossSignal } from '../session/lease-loss-signal.ts'
@@ -92,7 +94,7 @@ export class NodeLease implements InnerLease {
     this.#noteRelease()
     this.#loss.release(this.path)
     this.#updateMonitoring()
-    this.#released ??= checks.withCallerFrames(this.#leave())
+    this.#released ??= withCallerFrames(this.#leave())
     return awaitCleanup(this.#node.zk, `the release of ${this.path}`, options, this.#released)
   }
 
@@ -165,7 +167,7 @@ export class NodeLease implements InnerLease {
 
   #updateMonitoring(): void {
     if (!this.#loss.hasEnded || this.#stopAuditing !== null)
-      this.#stopMonitoring ??= checks.hooksOf(this.#node.zk).onSessionChange(this.#checkSession)
+      this.#stopMonitoring ??= hooksOf(this.#node.zk).onSessionChange(this.#checkSession)
     else if (this.#stopMonitoring !== null) {
       this.#stopMonitoring()
       this.#stopMonitoring = null
@@ -209,7 +211,7 @@ export class NodeLease implements InnerLease {
       if (node?.stat.czxid === czxid) await fired
       else {
         // If a new node has replaced the lease's node, remove the watch that the read has set on it.
-        if (node !== null) checks.hooksOf(zk).forgetWatch(path, watch)
+        if (node !== null) hooksOf(zk).forgetWatch(path, watch)
         if (this.isOver) return
         this.noteDeleted()
         this.#lose(gone(path))
@@ -223,7 +225,7 @@ export class NodeLease implements InnerLease {
   startAudit(): () => Promise<Loss> | Loss {
     const { zk, path } = this.#node
     if (this.#verdict === undefined && this.#stopAuditing === null) {
-      this.#stopAuditing = checks.hooksOf(zk).onDeletion(path, {
+      this.#stopAuditing = hooksOf(zk).onDeletion(path, {
         onDelete: () => (error) => this.#noteDeleteOutcome(error),
         onClose: () => this.#decide(this.#wasAliveAtRelease || !zk.isSuspect ? null : unconfirmed(path)),
       })

@@ -11,7 +11,8 @@
 // still gets all free permits at once.
 
 import { retries, type Stat, type ZooKeeper } from '@tskeeper/client'
-import { expectingErrors, layouts } from '../client-internals.ts'
+import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
+import * as layouts from '@tskeeper/protocol/layouts'
 import { parentPathOf } from '../nodes/directory.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { type ContenderNode, createContender, deleteContenderLater, type WaitQueueOptions } from '../wait-queue/contender-node.ts'

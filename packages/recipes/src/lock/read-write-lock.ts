@@ -1,4 +1,6 @@
 import { afterChange, type DataInput, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import * as layouts from '@tskeeper/protocol/layouts'
 import {
   checkRecipeArguments,
   copiedDataRule,
@@ -7,7 +9,6 @@ import {
   WAIT_OPTIONS_RULE,
   WAIT_QUEUE_OPTION_RULES,
 } from '../argument-rules.ts'
-import { checks, layouts } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { nodeNameOf, parentPathOf, validateRecipePath } from '../nodes/directory.ts'
 import { unlessAborted, type WaitOptions, withCancellation } from '../session/cancellation.ts'

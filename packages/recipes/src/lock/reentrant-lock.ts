@@ -1,4 +1,6 @@
 import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import { withCallerFrames } from '@tskeeper/client/internal/caller-stack'
 import {
   ACQUIRE_OPTIONS_RULE,
   checkRecipeArguments,
@@ -7,7 +9,6 @@ import {
   rules,
   WAIT_OPTIONS_RULE,
 } from '../argument-rules.ts'
-import { checks } from '../client-internals.ts'
 import {
   awaitCleanup,
   Cancellation,
@@ -230,7 +231,7 @@ class Entry implements InnerLease {
     const shared = HeldLease.unwrap(this.#lease)
     if (this.#left === null && shared instanceof NodeLease && this.#hold.entries > 1)
       this.#earlyVerdict = this.signal.aborted ? shared.confirm() : null
-    this.#left ??= checks.withCallerFrames(this.#leave())
+    this.#left ??= withCallerFrames(this.#leave())
     return awaitCleanup(this.#zk, `the release of ${this.path}`, options, this.#left)
   }
 

@@ -1,4 +1,6 @@
 import { type DataInput, isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import * as layouts from '@tskeeper/protocol/layouts'
 import {
   ACQUIRE_HINTS,
   checkRecipeArguments,
@@ -9,7 +11,6 @@ import {
   WAIT_QUEUE_OPTION_RULES,
   waitOptionsRule,
 } from '../argument-rules.ts'
-import { checks, layouts } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { childPath, listDirectory, validateRecipePath } from '../nodes/directory.ts'
 import {

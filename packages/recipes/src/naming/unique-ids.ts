@@ -1,4 +1,6 @@
 import { type Acl, isZooKeeperError, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
 import {
   ACL_OPTIONS_RULE,
   checkRecipeArguments,
@@ -8,7 +10,6 @@ import {
   WAIT_METHOD_SIGNATURE,
   WAIT_OPTIONS_RULE,
 } from '../argument-rules.ts'
-import { checks, expectingErrors } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import {
   childPath,

@@ -7,7 +7,10 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { checks, expectingErrors, loggerOf } from '../client-internals.ts'
+import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
+import { untilPinned } from '@tskeeper/client/internal/calls/pin-refusals'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
+import { loggerOf, warnOfIncident } from '@tskeeper/client/internal/warning-logger'
 import { retryAcrossSessions } from '../session/retry.ts'
 
 /**
@@ -137,7 +140,7 @@ export function createInWaitQueueDirectory(
 async function guessDirectory(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<bigint | null> {
   try {
     // Never retry: that could recreate the container after its last child is gone, and servers never delete an unused container.
-    const { stat } = await checks.hooksOf(zk).createContainer(path, acl)
+    const { stat } = await hooksOf(zk).createContainer(path, acl)
     newestDirectories.set(zk, path)
     return stat.czxid
   } catch (error) {
@@ -180,7 +183,7 @@ export async function pinContainer(
   create = (pin: string): Promise<unknown> => retryAcrossSessions(zk, null, () => createPersistentDirectory(zk, pin, acl)),
 ): Promise<void> {
   const pin = childPath(path, CONTAINER_PIN_NAME)
-  await checks.untilPinned(create(pin), () => retryAcrossSessions(zk, null, () => zk.exists(pin)))
+  await untilPinned(create(pin), () => retryAcrossSessions(zk, null, () => zk.exists(pin)))
 }
 
 /**
@@ -193,7 +196,7 @@ export async function pinOrWarn(...[zk, path, ...rest]: Parameters<typeof pinCon
   } catch (error) {
     if (!isZooKeeperError(error, 'NO_AUTH')) throw error
     const risk = `the servers refuse to pin ${path} (NO_AUTH), so they delete it with its value if it is a container without children`
-    checks.warnOfIncident(zk, 'refused pin', `${risk}: allow this client to create children there`, { path })
+    warnOfIncident(zk, 'refused pin', `${risk}: allow this client to create children there`, { path })
   }
 }
 

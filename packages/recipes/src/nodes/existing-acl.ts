@@ -1,12 +1,12 @@
 // Reads the ACLs of existing nodes, for new nodes that must be as protected as those.
 
 import { type Acl, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
-import { checks } from '../client-internals.ts'
+import { hasMaskedPasswordHash, withoutTemporaryEntries } from '@tskeeper/protocol'
 import { parentPathOf } from './directory.ts'
 
 /** The ACL of a node, without its temporary entries. */
 export async function lastingAcl(zk: ZooKeeper, path: string): Promise<readonly Acl[]> {
-  return checks.withoutTemporaryEntries((await zk.getAcl(path)).acl)
+  return withoutTemporaryEntries((await zk.getAcl(path)).acl)
 }
 
 /** The ACL of a node, or of its nearest existing ancestor. */
@@ -21,5 +21,5 @@ export async function nearestAcl(zk: ZooKeeper, path: string): Promise<readonly 
 
 /** Whether an ACL cannot be copied: servers hide the hashes of passwords from clients without the permission `admin`. */
 export function hasHiddenPasswords(acl: readonly Acl[]): boolean {
-  return acl.some(checks.hasMaskedPasswordHash)
+  return acl.some(hasMaskedPasswordHash)
 }

@@ -2,7 +2,7 @@
 // client reads the node before it sends such a write (see its `write-guards.ts`), and this file checks the result.
 
 import { isZooKeeperError, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks } from '../client-internals.ts'
+import { type FoundNode, hooksOf, type WriteGuard } from '@tskeeper/client/internal/recipe-hooks'
 import { backOffUntilConnected } from '../session/retry.ts'
 import { LostWrite, type Write, writeAtMostOnce } from './lost-write.ts'
 
@@ -33,7 +33,7 @@ export class GuardedEphemeralWrite {
     const guard = this.#nextGuard()
     if (guard === null) return false
     try {
-      await write({ retry: retries.none, ...checks.hooksOf(this.#zk).guard(guard) })
+      await write({ retry: retries.none, ...hooksOf(this.#zk).guard(guard) })
     } catch (error) {
       if (guard.isSame) throw error
     }
@@ -44,21 +44,21 @@ export class GuardedEphemeralWrite {
   async attemptDelete(): Promise<void> {
     const guard = this.#nextGuard()
     try {
-      if (guard !== null) await checks.hooksOf(this.#zk).deleteEphemeral(guard)
+      if (guard !== null) await hooksOf(this.#zk).deleteEphemeral(guard)
     } catch (error) {
       if (!isZooKeeperError(error, 'NO_NODE')) throw error
     }
   }
 
   /** Null if the node's session is over. That check is enough, because a request is applied in the session that sent it or not at all. */
-  #nextGuard(): (checks.WriteGuard & { isSame: boolean }) | null {
+  #nextGuard(): (WriteGuard & { isSame: boolean }) | null {
     const { path, sessionId } = this.#node
     if (sessionId !== this.#zk.sessionId) return null
     const guard = {
       path,
       isTrusted: this.#isFirst && this.#zk.state === 'connected',
       isSame: true,
-      refusal: (found: checks.FoundNode): ZooKeeperError | null => {
+      refusal: (found: FoundNode): ZooKeeperError | null => {
         guard.isSame = this.#matches(found)
         return guard.isSame ? null : deleted(path)
       },
@@ -67,7 +67,7 @@ export class GuardedEphemeralWrite {
     return guard
   }
 
-  #matches(found: checks.FoundNode): boolean {
+  #matches(found: FoundNode): boolean {
     const { sessionId, czxid } = this.#node
     if (typeof found === 'string') return found === 'own'
     return czxid === undefined ? found?.ephemeralOwner === sessionId : found?.czxid === czxid
@@ -88,7 +88,7 @@ export async function writeUnlessNodeReplaced<T>(
 ): Promise<T> {
   /** Undefined until the node has been read, and null if it was missing. */
   let czxid: bigint | null | undefined = knownCzxid
-  const refusal = (found: checks.FoundNode): ZooKeeperError | null => {
+  const refusal = (found: FoundNode): ZooKeeperError | null => {
     if (typeof found === 'string') return null
     if (czxid === undefined) czxid = found?.czxid ?? null
     else if (found === null) return deleted(path)

@@ -13,7 +13,7 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { checks } from '../client-internals.ts'
+import { type FoundNode, hooksOf, type WriteGuard } from '@tskeeper/client/internal/recipe-hooks'
 import { backOffUntilConnected, isSessionExpiredError, isTransientError, retryAcrossSessions } from '../session/retry.ts'
 import { parentPathOf, rootClientOf } from './directory.ts'
 
@@ -95,17 +95,17 @@ export async function writeAtMostOnce<T>(
   path: string,
   signal: AbortSignal,
   write: Write<T>,
-  guard?: () => Omit<checks.WriteGuard, 'path'>,
+  guard?: () => Omit<WriteGuard, 'path'>,
 ): Promise<T | LostWrite> {
   return await retryAcrossSessions(zk, signal, async () => {
     let afterZxid = zk.lastZxid
     const check = guard?.()
-    const refusal = (found: checks.FoundNode): ZooKeeperError | null => {
+    const refusal = (found: FoundNode): ZooKeeperError | null => {
       afterZxid = zk.lastZxid
       return check?.refusal(found) ?? null
     }
     // Pass the signal, so that an abort cancels a write that is still waiting for the guard's read.
-    const guarded = check && { ...checks.hooksOf(zk).guard({ path, isTrusted: check.isTrusted, refusal }), signal }
+    const guarded = check && { ...hooksOf(zk).guard({ path, isTrusted: check.isTrusted, refusal }), signal }
     try {
       return await write({ retry: retries.none, ...guarded })
     } catch (error) {

@@ -6,7 +6,9 @@
 // This works only if no other client deletes the node before its creator has found it, so queue entries cannot use it.
 
 import { type Acl, type CreatedNode, type DataInput, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
-import { checks, expectingErrors, loggerOf } from '../client-internals.ts'
+import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
+import { loggerOf } from '@tskeeper/client/internal/warning-logger'
 import { pause } from '../session/cancellation.ts'
 import {
   backOffUntilConnected,
@@ -50,7 +52,7 @@ const REFUSED_MS_MAX = 30_000
 export async function createProtected(zk: ZooKeeper, create: ProtectedNodeSpec): Promise<CreatedNode> {
   const { directory, kind, data, acl, mode, changes, onSent } = create
   const attempt = (): Promise<CreatedNode> => {
-    const creating = checks.hooksOf(zk).createProtected(childPath(directory, kind), data, acl, mode)
+    const creating = hooksOf(zk).createProtected(childPath(directory, kind), data, acl, mode)
     onSent?.()
     return changes?.track(creating) ?? creating
   }

@@ -1,6 +1,10 @@
 import { encodeText, isZooKeeperError, makeUuid, whenAborted, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
+import { loggerOf, warn } from '@tskeeper/client/internal/warning-logger'
+import * as layouts from '@tskeeper/protocol/layouts'
 import { ACL_OPTION_RULES, checkRecipeArguments, childNameRule, rules, WAIT_OPTIONS_RULE } from '../argument-rules.ts'
-import { checks, expectingErrors, layouts, loggerOf } from '../client-internals.ts'
 import { Group } from '../group/group.ts'
 import type { MaintainedNode } from '../group/maintained-node.ts'
 import type { Lease } from '../lock/lease.ts'
@@ -102,7 +106,7 @@ export class Partitioner {
     ])
     this.path = validateRecipePath(path)
     this.id = options.id ?? makeUuid(zk.runtime.random)
-    const { name } = checks.hooksOf(zk)
+    const { name } = hooksOf(zk)
     this.#ownerName = [...new Set([name, options.id ?? ''])].filter((part) => part !== '').join(': ') || this.id
     this.shards = shards.map((shard) => checkShard(shard, path))
     if (new Set(shards).size < shards.length) {
@@ -169,8 +173,7 @@ export class Partitioner {
 
   async #join(signal: AbortSignal): Promise<MaintainedNode> {
     const list = encodeText(formatShardList(this.shards))
-    const reading = checks
-      .hooksOf(this.#zk)
+    const reading = hooksOf(this.#zk)
       .quotaRoom(this.path, 'bytes')
       .catch(() => undefined)
     const capacity = (await unlessAborted(signal, reading)) ?? Number.POSITIVE_INFINITY
@@ -181,7 +184,7 @@ export class Partitioner {
       if (!isZooKeeperError(error, 'QUOTA_EXCEEDED') && !isZooKeeperError(error, 'REQUEST_TOO_LARGE')) throw error
     }
     const member = await this.#group.join(this.id, '', { signal })
-    checks.warn(
+    warn(
       `${member.path} has no room for its list of shards (${list.length} bytes), so all members must name the same shards`,
       this.#zk,
     )
@@ -200,7 +203,7 @@ export class Partitioner {
     if (orphans.size === 0) return
     const displayed =
       [...orphans].slice(0, DISPLAYED_SHARDS_MAX).join(', ') + (orphans.size > DISPLAYED_SHARDS_MAX ? ' and more' : '')
-    checks.warn(
+    warn(
       `there is no owner for ${orphans.size} of the shards of ${this.path}: ${displayed}. All members must name the same shards while one of them stores no list, because of its size or a quota`,
       this.#zk,
     )
@@ -254,7 +257,7 @@ export class Partitioner {
     const warnLater = async (): Promise<void> => {
       await sleepWhileOpen(this.#zk, SLOW_TRANSFER_MS, settled.signal)
       if (settled.signal.aborted || isClientTerminated(this.#zk)) return
-      checks.warn(
+      warn(
         `the work on the shard ${shard} of ${this.path} still runs ${SLOW_TRANSFER_MS / 1000} s after its signal was aborted; the shard may have no owner until it settles`,
         this.#zk,
       )

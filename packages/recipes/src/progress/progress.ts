@@ -1,4 +1,6 @@
 import { decodeJson, encodeJson, type NodeValue, type ZooKeeper } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import { withJson } from '@tskeeper/client/internal/to-json'
 import {
   ACL_OPTIONS_RULE,
   CLEANUP_METHOD_SIGNATURE,
@@ -10,7 +12,6 @@ import {
 } from '../argument-rules.ts'
 import { ChildrenCache } from '../cache/children-cache.ts'
 import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/watched-cache.ts'
-import { checks } from '../client-internals.ts'
 import { MaintainedNode, type NodeUpdateWaiter, startMaintainedNodeUpdate } from '../group/maintained-node.ts'
 import type { AccessOptions } from '../nodes/acl-options.ts'
 import { childPath, validateRecipePath } from '../nodes/directory.ts'
@@ -177,7 +178,7 @@ function encode({ done = 0, total = null, message = '' }: Partial<Progress> = {}
 const decoded = new WeakMap<NodeValue, WorkerProgress | null>()
 
 function decodeAll(children: ReadonlyMap<string, NodeValue>): ReadonlyMap<string, WorkerProgress> {
-  const workers = checks.withJson(new Map<string, WorkerProgress>())
+  const workers = withJson(new Map<string, WorkerProgress>())
   for (const [name, value] of children) {
     const progress = decoded.get(value) ?? decode(value)
     decoded.set(value, progress)

@@ -9,7 +9,10 @@
 // children that were created or deleted. If the events do not add up to the Stat, the view lists the directory again.
 
 import { isZooKeeperError, retries, type Stat, type WatchEvent, type WatchHandle, type ZooKeeper } from '@tskeeper/client'
-import { checks, expectingErrors, layouts, queues } from '../client-internals.ts'
+import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
+import { warn } from '@tskeeper/client/internal/warning-logger'
+import * as layouts from '@tskeeper/protocol/layouts'
+import * as queues from '@tskeeper/protocol/queues'
 import { listDirectory, nodeNameOf, parentPathOf, rootClientOf } from '../nodes/directory.ts'
 import { sleepWhileOpen } from '../session/background-loop.ts'
 import { unlessAborted } from '../session/cancellation.ts'
@@ -27,7 +30,7 @@ const UNUSED_MS = 120_000
 /** A `QueueView` removes its watch once its buffered events outnumber its entries by this much, because listing again is then cheaper. */
 const EVENTS_SPARE = 1_000
 
-type JobIndex = checks.queues.JobIndex
+type JobIndex = queues.JobIndex
 
 /** A queue's entries, and the names of its claims, which the index gets only when it is used. `claims` is null if their directory is missing. */
 export type QueueListing = readonly [index: JobIndex, claims: readonly string[] | null]
@@ -126,7 +129,7 @@ export function warnIfQueueTooLong(zk: ZooKeeper, directory: string, size: numbe
       ? `${BACKLOG_TESTED_MAX} entries, the most that is tested on servers that do not hand out jobs`
       : '32 MiB of names and keys'
   const advice = 'add consumers, or slow the producers down: a client cannot list a queue that exceeds its maxReplyBytes'
-  checks.warn(`${parentPathOf(directory)} has more than ${excess}; ${advice}`, zk)
+  warn(`${parentPathOf(directory)} has more than ${excess}; ${advice}`, zk)
 }
 
 function viewOf(zk: ZooKeeper, directory: string): QueueView | undefined {

@@ -5,7 +5,8 @@
 // stays pending for too long, the waiter permanently skips all waiters that are queued at that moment.
 
 import { type Acl, retries, type TimerHandle, type TransactionOperation, type ZooKeeper } from '@tskeeper/client'
-import { expectingErrors, layouts } from '../client-internals.ts'
+import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
+import * as layouts from '@tskeeper/protocol/layouts'
 import { childPath, listDirectory } from '../nodes/directory.ts'
 import { raceWithSignal, unlessAborted } from '../session/cancellation.ts'
 import { watchNode } from '../session/shared-watch.ts'

@@ -1,8 +1,10 @@
 // The common part of the three queues. They differ in the rank of an entry, and in the time from which clients may take it.
 
 import { type Acl, type DataInput, OPEN_ACL, type ZooKeeper } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import { makeTimeUuid } from '@tskeeper/protocol/basics'
+import * as layouts from '@tskeeper/protocol/layouts'
 import { copiedDataRule } from '../argument-rules.ts'
-import { checks, layouts } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { validateRecipePath } from '../nodes/directory.ts'
 import { type WaitOptions, withCancellation, withRecipeTimeout } from '../session/cancellation.ts'
@@ -131,7 +133,7 @@ export class EntryQueue<T = NoCodec> {
     const encoded = this.#codec === undefined ? job : encodeForWrite(this.#codec, job as T)
     const [data] = checks.checkArguments(call, { data: copiedDataRule }, [encoded as DataInput])
     const keyPrefix = key === undefined ? null : deduplicationKeyPrefix(key)
-    const prefix = `_c_${checks.makeTimeUuid(random, dueMs || clock.nowMs())}-${keyPrefix ?? ''}${entryNamePrefix(rank)}`
+    const prefix = `_c_${makeTimeUuid(random, dueMs || clock.nowMs())}-${keyPrefix ?? ''}${entryNamePrefix(rank)}`
     return { prefix, dueMs, key: keyPrefix, data, acl: this.#acl }
   }
 

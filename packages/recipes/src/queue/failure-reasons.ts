@@ -2,7 +2,8 @@
 // belongs to the application, and a child node would keep kazoo from deleting it.
 
 import { decodeText, isZooKeeperError, retries, type Stat, type ZooKeeper } from '@tskeeper/client'
-import { layouts, loggerOf } from '../client-internals.ts'
+import { loggerOf } from '@tskeeper/client/internal/warning-logger'
+import * as layouts from '@tskeeper/protocol/layouts'
 import { childPath, listDirectory, readNode } from '../nodes/directory.ts'
 import { type EntryName, entryNameBeforeFailure, parseEntryName } from './entry-name.ts'
 

@@ -1,7 +1,7 @@
 // A pause or a limit concerns one queue. On a parent of queues it would seem to work, and stop nothing.
 
 import { isZooKeeperError, type Stat, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { layouts } from '../client-internals.ts'
+import * as layouts from '@tskeeper/protocol/layouts'
 import { listDirectory } from '../nodes/directory.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 

@@ -2,7 +2,9 @@
 // whether they have. The member's kind is known for one connection. The leader's can change at any time, and shows only in a refusal.
 
 import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
-import { checks, layouts, queues } from '../client-internals.ts'
+import { type HeldJob, hooksOf } from '@tskeeper/client/internal/recipe-hooks'
+import * as layouts from '@tskeeper/protocol/layouts'
+import * as queues from '@tskeeper/protocol/queues'
 import { rootClientOf } from '../nodes/directory.ts'
 import { pause } from '../session/cancellation.ts'
 import { exponentialDelayMs, retryAcrossSessions } from '../session/retry.ts'
@@ -27,10 +29,10 @@ const supportOfClient = new WeakMap<ZooKeeper, Support>()
 
 export interface Reading<Answer> {
   readonly answer: Answer
-  readonly held: readonly checks.HeldJob[]
+  readonly held: readonly HeldJob[]
 }
 
-type Queries = checks.queues.JobQueries
+type Queries = queues.JobQueries
 
 export class QueueExtension {
   readonly #zk: ZooKeeper
@@ -63,7 +65,7 @@ export class QueueExtension {
 
   /** The most jobs that one request may ask for, so that their names fit into its reply. */
   get batchMax(): number {
-    return Math.min(queues.BATCH_MAX, Math.ceil(checks.hooksOf(this.#zk).maxReplyBytes / REPLY_BYTES_PER_JOB))
+    return Math.min(queues.BATCH_MAX, Math.ceil(hooksOf(this.#zk).maxReplyBytes / REPLY_BYTES_PER_JOB))
   }
 
   /** The leader lacks the extension, or a server lacks the memory for it. */
@@ -74,8 +76,8 @@ export class QueueExtension {
   }
 
   /** Sends one read before it returns. Null if the fallback must answer. */
-  async readOnce<Answer>(read: checks.queues.JobQuery | checks.queues.Look): Promise<Reading<Answer> | 'building' | null> {
-    const reading = await checks.hooksOf(this.#zk).readQueue<Answer>(this.#entries, read)
+  async readOnce<Answer>(read: queues.JobQuery | queues.Look): Promise<Reading<Answer> | 'building' | null> {
+    const reading = await hooksOf(this.#zk).readQueue<Answer>(this.#entries, read)
     this.#support.member = reading !== null
     if (reading?.reply === 'refused') this.noteRefusal()
     if (reading === null || reading.reply === 'refused') return null
@@ -103,10 +105,10 @@ export class QueueExtension {
 
   /** Answers from the member's index, or else from a listing. That shows all at once, so its pages have no limit. */
   async ask<Kind extends keyof Queries>(
-    query: checks.queues.JobQuery<Kind> & { readonly kind: Kind },
+    query: queues.JobQuery<Kind> & { readonly kind: Kind },
     signal: AbortSignal | null,
   ): Promise<Queries[Kind]['answer']> {
-    const any = query as checks.queues.JobQuery
+    const any = query as queues.JobQuery
     const answer = await this.read<Queries[Kind]['answer']>(any, signal)
     if (answer !== null) return answer
     const [index, claims] = queues.showsClaims(query.kind)
@@ -127,7 +129,7 @@ export class QueueExtension {
 
 function addSupport(root: ZooKeeper): Support {
   const support: Support = { member: null, refusedUntilMs: new Map() }
-  checks.hooksOf(root).onSessionChange(() => (support.member = null))
+  hooksOf(root).onSessionChange(() => (support.member = null))
   supportOfClient.set(root, support)
   return support
 }

@@ -23,7 +23,10 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { checks, expectingErrors, layouts, queues } from '../client-internals.ts'
+import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
+import { warnOfIncident } from '@tskeeper/client/internal/warning-logger'
+import * as layouts from '@tskeeper/protocol/layouts'
+import * as queues from '@tskeeper/protocol/queues'
 import { ensureDirectory, readNode } from '../nodes/directory.ts'
 import { nearestAcl } from '../nodes/existing-acl.ts'
 import { LostWrite, writeAtMostOnce } from '../nodes/lost-write.ts'
@@ -130,7 +133,7 @@ export class QueueLimiter {
   /** Logs the cause each time that the limits have become invalid. */
   noteValidity(areValid: boolean): void {
     if (this.#wereValid && !areValid)
-      checks.warnOfIncident(this.#zk, 'invalid limits', `${this.#limits} holds invalid limits, so no job starts: ${REMEDY}`)
+      warnOfIncident(this.#zk, 'invalid limits', `${this.#limits} holds invalid limits, so no job starts: ${REMEDY}`)
     this.#wereValid = areValid
   }
 

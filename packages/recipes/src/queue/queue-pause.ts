@@ -1,7 +1,8 @@
 // Pauses a queue for all consumers. A pause is the node `<queue>/_tskeeper_paused` (see `queue-setting.ts`), or a `TimedPause`.
 
 import { type Acl, isZooKeeperError, READ_ACL, type ZooKeeper } from '@tskeeper/client'
-import { checks, layouts } from '../client-internals.ts'
+import { warn } from '@tskeeper/client/internal/warning-logger'
+import * as layouts from '@tskeeper/protocol/layouts'
 import { writeUnlessNodeReplaced } from '../nodes/guarded-write.ts'
 import { createAtMostOnce } from '../nodes/lost-write.ts'
 import { createPersistentAtMostOnce } from '../nodes/persistent.ts'
@@ -80,7 +81,7 @@ export class QueuePause {
   #watch(): SettingWatch<true> {
     // Servers refuse a read only if the node exists.
     const ifUnreadable = (): true => {
-      checks.warn(
+      warn(
         `this client may not read ${this.#path}, so it notices the end of the pause late: give it the permission read`,
         this.#zk,
       )

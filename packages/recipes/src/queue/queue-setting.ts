@@ -4,7 +4,7 @@
 // events before later replies, so the result is as new as that listing, without a request for each job.
 
 import { type Acl, isZooKeeperError, OPEN_ACL, type Stat, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks } from '../client-internals.ts'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { rootClientOf } from '../nodes/directory.ts'
 import { hasHiddenPasswords, nearestAcl } from '../nodes/existing-acl.ts'
 import { recheckIntervalMs, sleepWhileOpen } from '../session/background-loop.ts'
@@ -52,7 +52,7 @@ export function watchSetting<T>(
   const expire = async (): Promise<void> => {
     await sleepWhileOpen(zk, recheckIntervalMs(zk), fired.signal)
     forget()
-    if (!fired.signal.aborted) checks.hooksOf(zk).forgetWatch(path, watch)
+    if (!fired.signal.aborted) hooksOf(zk).forgetWatch(path, watch)
   }
   const made: SettingWatch<T> = { value, ended: value.then(expire, forget) }
   watchesOfClient.set(rootClientOf(zk), watches.set(key, made))

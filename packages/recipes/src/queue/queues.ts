@@ -1,4 +1,7 @@
 import { type DataInput, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import * as layouts from '@tskeeper/protocol/layouts'
+import * as queues from '@tskeeper/protocol/queues'
 import {
   ACL_OPTION_RULES,
   checkRecipeArguments,
@@ -10,7 +13,6 @@ import {
   WAIT_METHOD_SIGNATURE,
   waitOptionsRule,
 } from '../argument-rules.ts'
-import { checks, layouts } from '../client-internals.ts'
 import { type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 import { coalesceReads } from '../session/coalesce-reads.ts'
 import { RANK_MAX } from './entry-name.ts'
@@ -206,7 +208,7 @@ abstract class Queue<T> implements TakeSide {
   }
 
   /** @internal For `tskeeper queue`. */
-  get maintenance(): checks.queues.QueueMaintenance {
+  get maintenance(): queues.QueueMaintenance {
     return maintenanceOf(this.#entries)
   }
 

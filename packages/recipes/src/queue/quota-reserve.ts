@@ -7,7 +7,8 @@
 // it creates and deletes, and a batch of entries can exceed the quota.
 
 import { type Acl, isZooKeeperError, makeUuid, Perm, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks, layouts } from '../client-internals.ts'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
+import * as layouts from '@tskeeper/protocol/layouts'
 import { childPath, createInDirectory, isContainer, listDirectory, parentPathOf, rootClientOf } from '../nodes/directory.ts'
 import { deleteGuaranteed } from '../nodes/protected-create.ts'
 import { unlessAborted } from '../session/cancellation.ts'
@@ -39,8 +40,7 @@ const enforcesQuotas = new WeakMap<ZooKeeper, boolean>()
 export async function remainingNodeQuota(zk: ZooKeeper, path: string): Promise<number | null> {
   return enforcesQuotas.get(rootClientOf(zk)) === false
     ? Number.POSITIVE_INFINITY
-    : await checks
-        .hooksOf(zk)
+    : await hooksOf(zk)
         .quotaRoom(path)
         .catch(() => null)
 }

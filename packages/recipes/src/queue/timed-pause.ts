@@ -15,7 +15,10 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { checks, expectingErrors, layouts } from '../client-internals.ts'
+import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
+import { type FoundNode, hooksOf } from '@tskeeper/client/internal/recipe-hooks'
+import { EXPECTED_STAT } from '@tskeeper/protocol'
+import * as layouts from '@tskeeper/protocol/layouts'
 import { ensureDirectory, readNode } from '../nodes/directory.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 import type { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
@@ -58,11 +61,11 @@ export class TimedPause {
         if (node !== null) operations.unshift({ type: 'delete', path })
         if (node !== null && checksIdentity) operations.unshift(identityCheck(path, node.stat.czxid))
         // Also a write that is sent again after a reconnect must not replace a newer node.
-        const refusal = (found: checks.FoundNode): ZooKeeperError | null =>
+        const refusal = (found: FoundNode): ZooKeeperError | null =>
           typeof found === 'string' || found?.czxid === node?.stat.czxid
             ? null
             : new ZooKeeperError('BAD_VERSION', `${path} was replaced`)
-        const guard = checks.hooksOf(zk).guard({ path, isTrusted: checksIdentity || node === null, refusal })
+        const guard = hooksOf(zk).guard({ path, isTrusted: checksIdentity || node === null, refusal })
         try {
           return void (await changes.track(expectingErrors(() => zk.multi(operations, { ...ONCE, ...guard }))))
         } catch (error) {
@@ -136,6 +139,6 @@ function durationOf({ data }: NodeValue): number {
 }
 
 function identityCheck(path: string, czxid: bigint): TransactionOperation {
-  const check = { type: 'check', path, version: -1, [checks.EXPECTED_STAT]: { czxid } } as const
+  const check = { type: 'check', path, version: -1, [EXPECTED_STAT]: { czxid } } as const
   return check
 }

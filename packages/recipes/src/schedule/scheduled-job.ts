@@ -1,6 +1,9 @@
 import { type Acl, decodeText, TransactionError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
+import { loggerOf } from '@tskeeper/client/internal/warning-logger'
+import * as layouts from '@tskeeper/protocol/layouts'
 import { ACL_OPTION_RULES, checkRecipeArguments, rules } from '../argument-rules.ts'
-import { checks, expectingErrors, layouts, loggerOf } from '../client-internals.ts'
 import type { Lease } from '../lock/lease.ts'
 import { Lock } from '../lock/lock.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
@@ -47,7 +50,7 @@ export interface Period {
   readonly fencingToken: bigint
 }
 
-type PeriodRecord = checks.layouts.ScheduleRecord
+type PeriodRecord = layouts.ScheduleRecord
 
 /** Writes the job's `PeriodRecord`. `nextMs` defaults to the schedule's next period. */
 type Recorder = (timeMs: number, nextMs?: number | null) => Promise<void>

@@ -1,7 +1,7 @@
 // The common parts of recipes that run until the program stops.
 
 import { isZooKeeperError, whenAborted, type ZooKeeper } from '@tskeeper/client'
-import { loggerOf } from '../client-internals.ts'
+import { loggerOf } from '@tskeeper/client/internal/warning-logger'
 import {
   backOffUntilConnected,
   exponentialDelayMs,

@@ -1,14 +1,8 @@
 // Combines a caller's signal and deadline into one signal, whose reason is the error to reject with.
 
-import {
-  afterDeadline,
-  internalChecks,
-  isZooKeeperError,
-  type TimerHandle,
-  whenAborted,
-  type ZooKeeper,
-  ZooKeeperError,
-} from '@tskeeper/client'
+import { afterDeadline, isZooKeeperError, type TimerHandle, whenAborted, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { withCallerFrames } from '@tskeeper/client/internal/caller-stack'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 
 /**
  * Options of every call that waits.
@@ -256,7 +250,7 @@ export const jobHandlerSignals: WeakSet<AbortSignal> = new WeakSet()
 
 /** Defaults the deadline to `recipeTimeoutMs`, for calls that wait only for servers. Calls nested in a recipe call or job are exempt. */
 export function withDefaultDeadline(zk: ZooKeeper, options: WaitOptions | undefined): WaitOptions | undefined {
-  const recipeTimeoutMs = internalChecks.hooksOf(zk).recipeTimeoutMs
+  const recipeTimeoutMs = hooksOf(zk).recipeTimeoutMs
   if (!recipeTimeoutMs || options?.deadlineMs !== undefined) return options
   const signal = options?.signal
   return signal && (bySignal.has(signal) || jobHandlerSignals.has(signal))
@@ -276,7 +270,7 @@ export const withRecipeTimeout: typeof withCancellation = (zk, what, options, ta
 export function awaitCleanup(zk: ZooKeeper, what: string, options: CleanupOptions, cleanup: Promise<void>): Promise<void> {
   if (!isLimited(options)) return cleanup
   const waiting = withCancellation(zk, `waiting for ${what}`, options, (signal) => unlessAborted(signal, cleanup))
-  return internalChecks.withCallerFrames(waiting)
+  return withCallerFrames(waiting)
 }
 
 /** Waits for a cleanup such as a release, but returns without an error when the signal is aborted. */

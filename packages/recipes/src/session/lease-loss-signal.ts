@@ -1,5 +1,6 @@
 import { isZooKeeperError, whenAborted, ZooKeeperError } from '@tskeeper/client'
-import { checks } from '../client-internals.ts'
+import { inspected } from '@tskeeper/client/internal/callback-errors'
+import { withoutFrames } from '@tskeeper/client/internal/errors'
 
 const CHECK_LOSS = Symbol('look')
 
@@ -72,7 +73,7 @@ export class LeaseLossSignal {
   /** Aborts with the reason that the lease at `path` was released. */
   release(path: string): void {
     // A stack trace would cost more than the release.
-    this.#abort(() => checks.withoutFrames(() => new ZooKeeperError('ABORTED', `${path} was released`, { path })))
+    this.#abort(() => withoutFrames(() => new ZooKeeperError('ABORTED', `${path} was released`, { path })))
   }
 
   #abort(makeReason: () => unknown): void {
@@ -117,5 +118,5 @@ export function combineAbortSignals(one: AbortSignal, other: AbortSignal): Dispo
 export function isCausedByAbort(error: unknown, signal: AbortSignal): boolean {
   if (!signal.aborted) return false
   if (error === signal.reason || isZooKeeperError(error)) return true
-  return checks.inspected(() => error instanceof Error && (error.name === 'AbortError' || error.cause === signal.reason), false)
+  return inspected(() => error instanceof Error && (error.name === 'AbortError' || error.cause === signal.reason), false)
 }

@@ -2,7 +2,8 @@
 // transactions) must find out for themselves whether they took effect.
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks, expectingErrors } from '../client-internals.ts'
+import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { pause, unlessAborted } from './cancellation.ts'
 
 /** The delay after the first failure. It doubles up to PAUSE_MS_MAX. */
@@ -49,7 +50,7 @@ function attemptUnlessAborted<T>(zk: ZooKeeper, signal: AbortSignal, attempt: ()
   }
   let withdraw = (): void => {}
   const result = new Promise<T>((resolve) => {
-    withdraw = checks.hooksOf(zk).defer(() => resolve(start()))
+    withdraw = hooksOf(zk).defer(() => resolve(start()))
   })
   return unlessAborted(signal, result).finally(withdraw)
 }

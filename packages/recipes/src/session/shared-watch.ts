@@ -3,7 +3,7 @@
 // so recipes always act on fresh data.
 
 import { isZooKeeperError, type NodeValue, type Stat, type WatchOptions, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks } from '../client-internals.ts'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { promiseWaiterCount } from './cancellation.ts'
 import { retryInSession } from './retry.ts'
 
@@ -134,7 +134,7 @@ function isAbandoned({ fired, signal }: SharedWatch): boolean {
 function sweep(zk: ZooKeeper, watches: ClientWatches): void {
   const abandoned = [...watches.byKey.values()].filter(isAbandoned)
   for (const { path, fire } of abandoned.slice(0, -ABANDONED_MAX)) {
-    checks.hooksOf(zk).forgetWatch(path, fire)
+    hooksOf(zk).forgetWatch(path, fire)
     // Fire the watch, so that a caller that has read the node and is about to wait reads it again.
     fire()
   }

@@ -1,4 +1,5 @@
 import type { ZooKeeper } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
 import {
   ACL_OPTION_RULES,
   CLEANUP_METHOD_SIGNATURE,
@@ -8,7 +9,6 @@ import {
   WAIT_OPTIONS_RULE,
   waitOptionsRule,
 } from '../argument-rules.ts'
-import { checks } from '../client-internals.ts'
 import type { AccessOptions } from '../nodes/acl-options.ts'
 import { type CleanupOptions, type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 import { AtomicValue } from './atomic-value.ts'

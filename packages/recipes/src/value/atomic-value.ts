@@ -9,6 +9,10 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import { inspected } from '@tskeeper/client/internal/callback-errors'
+import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
+import { withJson } from '@tskeeper/client/internal/to-json'
 import {
   ACL_OPTION_RULES,
   CLEANUP_METHOD_SIGNATURE,
@@ -20,7 +24,6 @@ import {
   WAIT_OPTIONS_RULE,
   waitOptionsRule,
 } from '../argument-rules.ts'
-import { checks, expectingErrors } from '../client-internals.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { createEphemeral } from '../nodes/create-ephemeral.ts'
 import { childPath, isContainer, pinOrWarn, readNode, rootClientOf, validateRecipePath } from '../nodes/directory.ts'
@@ -94,7 +97,7 @@ export interface Versioned<T> {
 
 /** Creates a `Versioned` that `JSON.stringify` accepts even if the value is a bigint. */
 export function versioned<T>(value: T, version: number): Versioned<T> {
-  return checks.withJson({ value, version })
+  return withJson({ value, version })
 }
 
 /** Options of an atomic value. */
@@ -180,7 +183,7 @@ export class AtomicValue<T> implements AsyncDisposable {
       const message = `${path} has no value yet, and options.initial is missing; pass it to new AtomicValue`
       throw new ZooKeeperError('BAD_ARGUMENTS', message, { path })
     }
-    this.#initialData = checks.inspected(() => encodeForWrite(this.#codec, this.#initial()), null)
+    this.#initialData = inspected(() => encodeForWrite(this.#codec, this.#initial()), null)
     this.#acl = aclFromOptions(options)
     this.#pinner = new ContainerPinner(zk, path, this.#acl)
     this.#marker = childPath(path, `${MARKER_PREFIX}${makeUuid(zk.runtime.random)}`)

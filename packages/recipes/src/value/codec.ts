@@ -1,6 +1,7 @@
 import { decodeJson, decodeText, encodeJson, encodeText, ZooKeeperError } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import { inspected } from '@tskeeper/client/internal/callback-errors'
 import { failureReasonText, type Rule, rules, stringLikeRule } from '../argument-rules.ts'
-import { checks } from '../client-internals.ts'
 
 /** Converts between a value and a node's data. */
 export interface Codec<T> {
@@ -157,7 +158,7 @@ function refuseMisreadNulls(value: unknown, readBack: unknown, parse: (json: Uin
   if (unplacedCount === 0 || nullCount(readBack) >= nullCount(value)) return
   // The schema either stripped these values, or renamed and converted them. Parse again with 1 in their place: the result stays the same
   // only if they were stripped.
-  if (!checks.inspected(() => JSON.stringify(parse(encodeText(probe))) === JSON.stringify(readBack), false))
+  if (!inspected(() => JSON.stringify(parse(encodeText(probe))) === JSON.stringify(readBack), false))
     throw refusal('JSON stores an invalid Date, NaN or Infinity as null, which the schema reads as another value')
 }
 

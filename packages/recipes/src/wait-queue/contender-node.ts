@@ -4,7 +4,9 @@
 // release wakes one client and not all.
 
 import { type Acl, type CreatedNode, type DataInput, ZooKeeper } from '@tskeeper/client'
-import { checks, layouts } from '../client-internals.ts'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
+import { warn } from '@tskeeper/client/internal/warning-logger'
+import * as layouts from '@tskeeper/protocol/layouts'
 import { childPath, nodeNameOf } from '../nodes/directory.ts'
 import { childrenOrEmpty, createProtected, deleteOwnEphemeralWithinSessionTimeout } from '../nodes/protected-create.ts'
 import { raceWithSignal, unlessAborted, type WaitQueueSummary } from '../session/cancellation.ts'
@@ -37,7 +39,7 @@ export interface WaitQueueOptions {
 
 /** The data of a client's node in a lock, a semaphore or an election: the given data, even if empty, or else the client's name. */
 export function contenderData(zk: ZooKeeper, data: DataInput | undefined): DataInput {
-  return data === undefined ? checks.hooksOf(zk).name : data
+  return data === undefined ? hooksOf(zk).name : data
 }
 
 /** Whether a contender must wait for a node ahead of it that has this marker. */
@@ -94,7 +96,7 @@ export async function createContender(
  */
 export async function joinWaitQueue(zk: ZooKeeper, options: WaitQueueOptions): Promise<ContenderNode> {
   const { directory } = options
-  const hooks = checks.hooksOf(zk)
+  const hooks = hooksOf(zk)
   const { promise: changed, resolve } = Promise.withResolvers<void>()
   const timer = zk.runtime.timers.after(DIRECTORY_WATCH_MS, resolve)
   const watch = (): void => {
@@ -299,7 +301,7 @@ function warnOfOwnNode({ zk, options }: ContenderNode, names: readonly string[],
   const other = [...ownRecipes(zk)].find(([recipe, nodes]) => recipe !== options.recipe && blocks(nodes))?.[0]
   if (other === undefined) return
   const message = `the ${options.recipe} at ${options.directory} waits for this client's own node of a ${other}: locks and elections on one path exclude each other, so give each a path of its own`
-  checks.warn(message, zk)
+  warn(message, zk)
 }
 
 /** Returns the names that belong to the wait queue, oldest first. */

@@ -2,7 +2,7 @@
 // Each looks after it has created its own node, so at least one of them sees the other.
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { layouts } from '../client-internals.ts'
+import * as layouts from '@tskeeper/protocol/layouts'
 import { childPath, listDirectory } from '../nodes/directory.ts'
 import { retryInSession } from '../session/retry.ts'
 

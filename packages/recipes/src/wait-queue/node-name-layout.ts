@@ -1,9 +1,8 @@
 // The choice of the node names in a wait queue. Programs that use different libraries can share a wait queue if each library recognizes
 // the others' names.
 
-import { internalChecks, ZooKeeperError } from '@tskeeper/client'
-
-const { layouts } = internalChecks
+import { ZooKeeperError } from '@tskeeper/client'
+import * as layouts from '@tskeeper/protocol/layouts'
 
 /** The libraries whose layouts the recipes support. Curator's is also go-zookeeper's, and Apache's own recipes read it. */
 export type Layout = 'curator' | 'kazoo'

@@ -1,11 +1,12 @@
 // The numbers of sequential nodes, for programs. Unlike the functions in `layouts`, these check their arguments.
 
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import * as layouts from '@tskeeper/protocol/layouts'
 import { rules } from '../argument-rules.ts'
-import { checks, layouts } from '../client-internals.ts'
 
 const SEQUENCE = rules.number('a number from parseSequence')
 
-export type SequentialName = checks.layouts.SequentialName
+export type SequentialName = layouts.SequentialName
 export const parseSequentialName: typeof layouts.parseSequentialName = layouts.parseSequentialName
 
 /**

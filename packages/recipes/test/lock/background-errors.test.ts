@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import * as R from '../../src/index.ts'
 import { World } from '../support/test-world.ts'
 
-const untilAborted = (signal: AbortSignal) => new Promise((resolve) => signal.addEventListener('abort', resolve))
+const untilAborted = (signal: AbortSignal) => new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve()))
 
 const expectClosed = (error: unknown) => expect(error).toMatchObject({ code: 'CLOSED' })
 
@@ -16,7 +16,7 @@ const IN_ANY_CLIENT: Record<string, (zk: ZooKeeper) => unknown> = {
   NodeCache: (zk) => new R.NodeCache(zk, '/other'),
   ChildrenCache: (zk) => new R.ChildrenCache(zk, '/other'),
   TreeCache: (zk) => new R.TreeCache(zk, '/other'),
-  ServiceRegistry: (zk) => new R.ServiceRegistry(zk, '/other').register('service', { address: 'host', port: 1 }),
+  ServiceRegistry: (zk) => new R.ServiceRegistry(zk, '/other').register('service', { address: 'host', port: 1, payload: null }),
 }
 
 const WITH_RENEWAL: typeof IN_ANY_CLIENT = {

@@ -1,4 +1,5 @@
-import { internalChecks, OPEN_ACL, Perm, type ZooKeeper } from '@tskeeper/client'
+import { OPEN_ACL, Perm, type ZooKeeper } from '@tskeeper/client'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { expect, test, vi } from 'vitest'
 import {
   AtomicCounter,
@@ -321,7 +322,7 @@ test('nextName rejects when the sequence counter is exhausted, because servers w
   await using world = await World.start()
   const zk = await world.client()
   await zk.create('/ids')
-  vi.spyOn(internalChecks.hooksOf(zk), 'createProtected').mockImplementation((path, data) =>
+  vi.spyOn(hooksOf(zk), 'createProtected').mockImplementation((path, data) =>
     zk.createWithStat(path.replace('n-', `_c_${'0'.repeat(36)}-n-2147483647`), data),
   )
   await expect(new UniqueIds(zk, '/ids').nextName('n-')).rejects.toThrow('/ids has run out of sequential names')

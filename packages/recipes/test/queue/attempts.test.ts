@@ -1,4 +1,5 @@
-import { CREATOR_ALL_ACL, decodeText, internalChecks, Perm, silentLogger, type ZooKeeper } from '@tskeeper/client'
+import { CREATOR_ALL_ACL, decodeText, Perm, silentLogger, type ZooKeeper } from '@tskeeper/client'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { expect, vi } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue, type TakeSide } from '../../src/index.ts'
 import { byRoute, test } from '../support/queue-routes.ts'
@@ -196,7 +197,7 @@ test('at a hard count quota the client counts the attempts, and a failing entry 
 
 /** Calls `interrupt` when the next claim can no longer be stopped, and the client has not read its entry yet. */
 function duringClaim(zk: ZooKeeper, interrupt: () => void): void {
-  const hooks = internalChecks.hooksOf(zk)
+  const hooks = hooksOf(zk)
   const [get, claimJobs] = [zk.get.bind(zk), hooks.claimJobs.bind(hooks)]
   const watchLeader = () =>
     vi.spyOn(hooks, 'claimJobs').mockImplementationOnce((...given) => {

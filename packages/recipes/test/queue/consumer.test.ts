@@ -1,6 +1,7 @@
 import { EventEmitter, once } from 'node:events'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
-import { decodeText, internalChecks, type Logger, Perm, silentLogger } from '@tskeeper/client'
+import { decodeText, type Logger, Perm, silentLogger } from '@tskeeper/client'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { expect, expectTypeOf, vi } from 'vitest'
 import { z } from 'zod'
 import {
@@ -524,7 +525,7 @@ test.each([false, true])(
     const [queue, rival] = [new FifoQueue(zk, PATH), new FifoQueue(other, PATH)]
     for (const job of 'abc') await queue.put(job)
     const entries = [await queue.take(), await queue.take(), await queue.take()]
-    const hooks = internalChecks.hooksOf(zk)
+    const hooks = hooksOf(zk)
     const deleteAll = hooks.deleteAll.bind(hooks)
     let successor: Promise<TakenEntry> | undefined
     // The rival claims the entry while the refusal of the shared transaction is on its way.
@@ -659,7 +660,7 @@ fallbackTest('a busy consumer reads a long queue ahead of its acknowledgements, 
   const zk = await world.client()
   const queue = new FifoQueue(zk, PATH, TEXT)
   await Promise.all(Array.from({ length: 150 }, () => queue.put('job')))
-  const [reads, writes] = [vi.spyOn(zk, 'exists'), vi.spyOn(internalChecks.hooksOf(zk), 'deleteAll')]
+  const [reads, writes] = [vi.spyOn(zk, 'exists'), vi.spyOn(hooksOf(zk), 'deleteAll')]
   const stop = new AbortController()
   let count = 0
   const handler = async (): Promise<void> => {

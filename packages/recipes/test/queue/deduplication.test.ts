@@ -1,4 +1,5 @@
-import { CREATOR_ALL_ACL, decodeText, internalChecks, Perm, type ZooKeeper } from '@tskeeper/client'
+import { CREATOR_ALL_ACL, decodeText, Perm, type ZooKeeper } from '@tskeeper/client'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { expect, vi } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue } from '../../src/index.ts'
 import { fallbackTest, leaderTest, test } from '../support/queue-routes.ts'
@@ -69,7 +70,7 @@ fallbackTest.each(['sync', 'exists', 'getChildren'] as const)(
 leaderTest('a duplicate whose job ends before its path is looked up is put again', async () => {
   await using world = await World.start()
   const [zk, rival] = [await world.client(), new FifoQueue(await world.client(), PATH)]
-  const [queue, hooks] = [new FifoQueue(zk, PATH), internalChecks.hooksOf(zk)]
+  const [queue, hooks] = [new FifoQueue(zk, PATH), hooksOf(zk)]
   const readQueue = hooks.readQueue.bind(hooks)
   await queue.put('old', KEY)
   const reads = vi.spyOn(hooks, 'readQueue').mockImplementationOnce(async (...given) => {

@@ -1,6 +1,7 @@
 // What a worker does when the leader's route meets a lost reply, a server without the extension, or a limit of memory or size.
 
-import { connect, decodeText, internalChecks, OPEN_ACL, Perm, silentLogger, type ZooKeeper } from '@tskeeper/client'
+import { connect, decodeText, OPEN_ACL, Perm, silentLogger, type ZooKeeper } from '@tskeeper/client'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { startEnsemble } from '@tskeeper/testing'
 import { expect, vi } from 'vitest'
 import { withQueueFallback } from '../../../../tests/support/queue-fallback.ts'
@@ -78,7 +79,7 @@ leaderTest.each(
 leaderTest('a worker gets its job although the reply to the look after its claim is lost', async () => {
   await using world = await World.start()
   const zk = await world.proxied()
-  const [queue, hooks] = [new FifoQueue(zk, PATH), internalChecks.hooksOf(zk)]
+  const [queue, hooks] = [new FifoQueue(zk, PATH), hooksOf(zk)]
   await fill(zk, ['first', 'second'])
   const [claimJobs, lost] = [hooks.claimJobs.bind(hooks), latch()]
   const claims = vi.spyOn(hooks, 'claimJobs').mockImplementationOnce((...given) => {
@@ -106,7 +107,7 @@ leaderTest("a worker whose new connection's member lacks the extension asks the 
   const queue = new FifoQueue(zk, PATH, TEXT)
   await fill(zk, numbersUpTo(3))
   await queue.take()
-  const claims = vi.spyOn(internalChecks.hooksOf(withQueueFallback(zk)), 'claimJobs')
+  const claims = vi.spyOn(hooksOf(withQueueFallback(zk)), 'claimJobs')
   await world.cutAndReconnect(zk)
   expect([decodeText((await queue.take()).data), claims.mock.calls]).toEqual(['1', []])
 })
@@ -137,7 +138,7 @@ leaderTest('cancelled calls give up their one watch on the server, and the direc
 leaderTest('a call that is cancelled after any of its looks, or during one, leaves no watch', async () => {
   await using world = await World.start()
   const zk = await world.client()
-  const hooks = internalChecks.hooksOf(zk)
+  const hooks = hooksOf(zk)
   const readQueue = hooks.readQueue.bind(hooks)
   for (const moment of ['during', 'after'])
     for (const lookCount of [1, 2]) {
@@ -159,7 +160,7 @@ leaderTest('a call that is cancelled after any of its looks, or during one, leav
 leaderTest("a call whose look is followed by another call's event joins the line again when that one leaves", async () => {
   await using world = await World.start()
   const [zk, producer] = [await world.client(), new FifoQueue(await world.client(), PATH)]
-  const [queue, hooks] = [new FifoQueue(zk, PATH), internalChecks.hooksOf(zk)]
+  const [queue, hooks] = [new FifoQueue(zk, PATH), hooksOf(zk)]
   const { taking: first } = await idleTake(zk, queue)
   await zk.sync()
   const [readQueue, claimJobs] = [hooks.readQueue.bind(hooks), hooks.claimJobs.bind(hooks)]
@@ -187,7 +188,7 @@ test('a worker without rights rejects before the queue has its first job', async
   await zk.create('/closed', '', { acl: [{ perms: Perm.read, scheme: 'world', id: 'anyone' }] })
   await expect(new FifoQueue(zk, '/closed/jobs').take()).rejects.toMatchObject({ code: 'NO_AUTH' })
   // Concurrent calls share the refusal, instead of trying one after the other.
-  const reads = vi.spyOn(internalChecks.hooksOf(zk), 'readQueue')
+  const reads = vi.spyOn(hooksOf(zk), 'readQueue')
   const calls = await Promise.allSettled(numbersUpTo(50).map(() => new FifoQueue(zk, '/closed/jobs').take()))
   expect(calls).toMatchObject(calls.map(() => ({ reason: { code: 'NO_AUTH' } })))
   expect(reads.mock.calls.length).toBeLessThanOrEqual(2 * 50)
@@ -237,7 +238,7 @@ leaderTest(
       runtime: { ...runtime, clock },
       sessionTimeoutMs: 600_000,
     })
-    const [queue, claims] = [new FifoQueue(producer, PATH), vi.spyOn(internalChecks.hooksOf(zk), 'claimJobs')]
+    const [queue, claims] = [new FifoQueue(producer, PATH), vi.spyOn(hooksOf(zk), 'claimJobs')]
     const outcomes = (): string[] => claims.mock.settledResults.map(({ type }) => type)
     expect(await queue.put('keyed', KEY)).toBe(await queue.put('twice', KEY))
     await fill(producer, numbersUpTo(9))
@@ -255,7 +256,7 @@ leaderTest.each(['from the start', 'while a worker waits'])('a queue drains if m
   await using world = await World.start()
   const [zk, producer] = [await world.client(), await world.client()]
   using memory = vi.spyOn(MemoryGuard.prototype, 'takeIndex').mockReturnValue(when !== 'from the start')
-  const [queue, looks] = [new FifoQueue(producer, PATH), vi.spyOn(internalChecks.hooksOf(zk), 'readQueue')]
+  const [queue, looks] = [new FifoQueue(producer, PATH), vi.spyOn(hooksOf(zk), 'readQueue')]
   const running = run(zk, 101)
   await until(() => looks.mock.settledResults[0]?.type === 'fulfilled')
   memory.mockReturnValue(false)

@@ -1,4 +1,5 @@
-import { CREATOR_ALL_ACL, decodeText, internalChecks, OPEN_ACL, Perm, type ZooKeeper } from '@tskeeper/client'
+import { CREATOR_ALL_ACL, decodeText, OPEN_ACL, Perm, type ZooKeeper } from '@tskeeper/client'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import * as fc from 'fast-check'
 import { expect, vi } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue, type TakenEntry, type TakeSide } from '../../src/index.ts'
@@ -326,7 +327,7 @@ test('every entry is acknowledged in the end, although takers lose their session
 
 /** Aborts when the client's first read of the queue is in flight. Returns a function that counts its requests. */
 function abortDuringFirstRead(zk: ZooKeeper, stop: AbortController): () => number {
-  const hooks = internalChecks.hooksOf(zk)
+  const hooks = hooksOf(zk)
   const [children, readQueue] = [zk.children.bind(zk), hooks.readQueue.bind(hooks)]
   let count = 0
   // The fallback lists the entries and the claims.

@@ -1,6 +1,7 @@
 // Work that only listens for the abort event would never end if it started with an aborted signal.
 
-import { internalChecks, type ZooKeeper } from '@tskeeper/client'
+import { type ZooKeeper } from '@tskeeper/client'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { expect, test, vi } from 'vitest'
 import { LeaderSelector, Partitioner } from '../../src/index.ts'
 import { World } from '../support/test-world.ts'
@@ -17,7 +18,7 @@ test.each(Object.entries(RUNS))('a %s starts no work if it is stopped in any ste
   await using world = await World.start({})
   const zk = await world.client()
   await zk.create(LOCK, '', { withParents: true })
-  const hooks = internalChecks.hooksOf(zk)
+  const hooks = hooksOf(zk)
   const [children, wasAborted] = [hooks.watchChildren.bind(hooks), new Set<boolean>()]
   for (let steps = 0; steps < 60; steps++) {
     const stop = new AbortController()

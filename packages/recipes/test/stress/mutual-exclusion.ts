@@ -1,7 +1,7 @@
 // Twenty clients contend for one lock through a proxy that cuts connections and loses requests and answers, while sessions
 // expire, until the lock has been granted `grants` times:
 //
-//   node --conditions=@tskeeper/source packages/recipes/test/stress/mutual-exclusion.ts [grants] [seed]
+//   node packages/recipes/test/stress/mutual-exclusion.ts [grants] [seed]
 //
 // The guarded resource accepts a write if its fencing token is the largest so far. It must accept every holder whose signal is
 // not aborted, and two valid leases must not coexist. Grants must come in the order of the tokens, and no node may be left.

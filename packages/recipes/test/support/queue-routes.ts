@@ -1,7 +1,8 @@
 // A queue's jobs reach a worker on one of two routes: the leader hands them out, or the worker lists them, which is the fallback. These
 // stand in for Vitest's `test`, and choose the route for all clients of a `World`.
 
-import { internalChecks, type ZooKeeper } from '@tskeeper/client'
+import { type ZooKeeper } from '@tskeeper/client'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import type { Outlook } from '@tskeeper/protocol/queues'
 import { beforeEach, describe, test as plainTest, type TestAPI, vi } from 'vitest'
 import type { TakenEntry, TakeSide } from '../../src/index.ts'
@@ -23,7 +24,7 @@ export function byRoute<T>(values: Readonly<Record<Route, T>>): T {
 
 /** Returns a function that lists the member's answers to the client's later looks. The fallback gets none. */
 export function recordLooks(zk: ZooKeeper): () => Outlook[] {
-  const { mock } = vi.spyOn(internalChecks.hooksOf(zk), 'readQueue')
+  const { mock } = vi.spyOn(hooksOf(zk), 'readQueue')
   const first = mock.calls.length
   return () =>
     mock.settledResults.flatMap(({ type, value }, index) => {

@@ -1,10 +1,10 @@
 // Elections over real sockets, which open, close and refuse connections differently from the in-memory network.
 
 import { makeQuorumVerifier, parseMembership } from '@tskeeper/core'
+import { PortPool } from '@tskeeper/harness/ports'
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { PeerState } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { PortPool } from '../../../bench/src/harness/ports.ts'
 import { ElectionService } from '../../src/ensemble/election/election-service.ts'
 import { nodeRuntime } from '../../src/runtime/node/node-runtime.ts'
 

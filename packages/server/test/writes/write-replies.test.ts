@@ -14,6 +14,6 @@ test.each([
   applyEntry(database, encode(transaction(database.lastZxid + 1, body)))
   vi.spyOn(database.watches, 'catchUp').mockReturnValue()
   const connection = { isOpen: true, destroy: vi.fn(), replies: vi.fn() }
-  new WriteReplies(database as never, {} as never).reply(connection as never, { op: Op.multi, xid: 1, arrivedMs: 0 }, 0)
+  new WriteReplies(database, {} as never).reply(connection as never, { op: Op.multi, xid: 1, arrivedMs: 0 }, 0)
   expect([connection.destroy.mock.calls.length, connection.replies.mock.calls.length]).toEqual([1, 0])
 })

@@ -9,7 +9,7 @@ import { exitWithUsageError, parseOptions, validateIntegerOptions, validateNumbe
 import { describeKnownCause, failureKindOf } from './failure-groups.ts'
 import { runSeedSeries, type SeedOutcome, type SeedSeriesOptions, serveSeeds } from './seed-series.ts'
 
-const USAGE = `usage: sim:consensus [options]
+const USAGE = `usage: npm run sim -- consensus [options]
 
   --seed N          runs one schedule, and prints its transcript
   --seeds COUNT     runs COUNT schedules (1000)
@@ -117,7 +117,7 @@ function runSeries(bug: string | undefined, endsAt: NonNullable<SeedSeriesOption
     limitMs: Number(options.minutes ?? Number.POSITIVE_INFINITY) * 60_000,
     jobs: Number(options.jobs ?? 1),
     program: { path: fileURLToPath(import.meta.url), arguments: ['--worker', ...words] },
-    commandOf: (seed) => ['npm run sim:consensus -- --seed', seed, ...words].join(' '),
+    commandOf: (seed) => ['npm run sim -- consensus --seed', seed, ...words].join(' '),
     describe: ({ schedules = 0, epochs = 0, cpuMicros = 0 }) =>
       `${epochs} epochs, ${Math.round((schedules * 1e6) / Math.max(cpuMicros, 1))} schedules per second of processor time`,
     endsAt,

@@ -13,7 +13,7 @@ import { exitWithUsageError, parseOptions, validateIntegerOptions, validateNumbe
 import { itemsOfShard } from './shard.ts'
 import { serveWorkerTasks, withWorkers } from './workers.ts'
 
-const USAGE = `usage: sim:matrix [options]
+const USAGE = `usage: npm run sim -- matrix [options]
 
   --seed N          draws each cell's offset, disk speed and details (1)
   --cell NAME       runs one cell, and prints its transcript with the servers' logs

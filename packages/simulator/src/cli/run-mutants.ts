@@ -9,7 +9,7 @@ import { itemsOfShard } from './shard.ts'
 
 const SEEDS_MAX = 500
 
-const USAGE = `usage: sim:mutants [options]
+const USAGE = `usage: npm run sim -- mutants [options]
 
 Plants each bug in turn into the servers, and searches for the first seed that breaks one of the bug's invariants, and passes
 without the bug. It skips seeds that lack the features which src/mutants/seed-search.ts names for the bug.

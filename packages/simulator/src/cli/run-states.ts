@@ -9,7 +9,7 @@ import { formatPause, isClearlyLonger, readStoredPauses, writeStoredPauses } fro
 import { exitWithUsageError, parseOptions, validateIntegerOptions, validateNumberOptions } from './command-options.ts'
 import { serveWorkerTasks, withWorkers } from './workers.ts'
 
-const USAGE = `usage: sim:states [options]
+const USAGE = `usage: npm run sim -- states [options]
 
 Runs each cell, and fails if its pause is clearly longer than the one in packages/simulator/lasting-states.tsv.
 
@@ -87,7 +87,7 @@ async function runTable(): Promise<boolean> {
     const latest = new Map([...stored, ...measured])
     writeStoredPauses(names.flatMap((name) => (latest.has(name) ? [[name, latest.get(name) ?? 0] as const] : [])))
   }
-  if (failedCount > 0) console.log(`${failedCount} cells failed. To see why: npm run sim:states -- --cell 'NAME'`)
+  if (failedCount > 0) console.log(`${failedCount} cells failed. To see why: npm run sim -- states --cell 'NAME'`)
   return failedCount === 0
 }
 

@@ -1,6 +1,7 @@
 // Bugs that break a rule that all recipes share. The harness in `test/recipes` must find them, so they are not in `MUTANTS`.
 
-import { internalChecks, isZooKeeperError, ZooKeeper } from '@tskeeper/client'
+import { isZooKeeperError, ZooKeeper } from '@tskeeper/client'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { Configuration, FifoQueue, type JobHandler, Lock, MaintainedNode, Partitioner, ServiceProvider } from '@tskeeper/recipes'
 import type { OriginalMethod } from '../probe/patch-method.ts'
 import { type Mutant, methodMutant } from './mutant.ts'
@@ -38,7 +39,7 @@ export const RECIPE_GUARANTEE_MUTANTS: readonly Mutant[] = [
     'connect',
     (original) =>
       function (this: ZooKeeper, options: unknown): unknown {
-        internalChecks.hooksOf(this).deleteEphemeral = ({ path }) => this.delete(path)
+        hooksOf(this).deleteEphemeral = ({ path }) => this.delete(path)
         return original.call(this, options)
       },
   ),

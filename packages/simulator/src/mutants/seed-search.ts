@@ -1,4 +1,4 @@
-// The runs in which `sim:mutants` looks for each planted bug.
+// The runs in which `sim -- mutants` looks for each planted bug.
 
 import { runDisasterRecovery } from '../disaster/disaster.ts'
 import { matrixCellByName, planMatrixCell } from '../matrix/cells.ts'

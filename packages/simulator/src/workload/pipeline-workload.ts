@@ -1,7 +1,8 @@
 // A program that makes many calls on one node at once, and tells `DeliveryOrderChecker` of each result, watch event and change of state at the
 // moment at which the client delivers it. No other client writes that node.
 
-import { internalChecks, isZooKeeperError, type OperationOptions, type Stat, ZooKeeper } from '@tskeeper/client'
+import { isZooKeeperError, type OperationOptions, type Stat, ZooKeeper } from '@tskeeper/client'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { SeededRandom } from '@tskeeper/core'
 import { DeliveryOrderChecker, type OrderedClientCall } from '../invariants/delivery-order.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
@@ -75,7 +76,7 @@ export class PipelineWorkload {
     const limits = this.limits(random)
     if (dice < 58) {
       const isGuarded = random.below(4) === 0
-      const guard = isGuarded && internalChecks.hooksOf(zk).guard({ path, isTrusted: false, refusal: () => null })
+      const guard = isGuarded && hooksOf(zk).guard({ path, isTrusted: false, refusal: () => null })
       const options = { ...limits, ...guard }
       const call = order.begin(dice < 22 ? 'setAcl' : 'set', isGuarded)
       if (call.kind === 'set') return this.follow(call, zk.set(path, String(call.number), options), (stat) => ({ stat }))

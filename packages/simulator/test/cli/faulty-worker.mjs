@@ -1,6 +1,6 @@
 // A worker whose seeds fail in every way. It uses the compiled package, because plain Node runs it.
-import { seedFailureOf, serveSeeds } from '../../dist/cli/seed-series.js'
-import { Violation } from '../../dist/invariants/violation.js'
+import { seedFailureOf, serveSeeds } from '../../src/cli/seed-series.ts'
+import { Violation } from '../../src/invariants/violation.ts'
 
 const FAULTS = {
   2: () => new Violation('agreement', 'two values'),

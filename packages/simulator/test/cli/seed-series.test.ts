@@ -26,7 +26,7 @@ async function runFaulty(options: Partial<SeedSeriesOptions>) {
 }
 
 function runCommand(program: string, words: string) {
-  const path = fileURLToPath(new URL(`../../dist/cli/${program}.js`, import.meta.url))
+  const path = fileURLToPath(new URL(`../../src/cli/${program}.ts`, import.meta.url))
   return spawnSync(process.execPath, [path, ...words.split(' ')], { encoding: 'utf8' })
 }
 
@@ -66,10 +66,10 @@ test('the output is bounded if every seed fails, and a common failure does not h
   expect(lines.join('\n')).toMatch(/10000 {2}common: 0, 1, .* and 9900 more/)
 })
 
-test('sim:consensus reports each failing schedule, and exits with 1', () => {
+test('sim -- consensus reports each failing schedule, and exits with 1', () => {
   const { status, stdout } = runCommand('run-consensus', '--seeds 20 --voters 5 --plant miscounted-quorum')
   expect(status).toBe(1)
-  const commands = stdout.match(/repeat it with: npm run sim:consensus -- --seed \d+ --voters 5 --plant miscounted-quorum\n/g)
+  const commands = stdout.match(/repeat it with: npm run sim -- consensus --seed \d+ --voters 5 --plant miscounted-quorum\n/g)
   expect(commands?.length).toBeGreaterThan(1)
   expect(stdout).toContain(`${commands?.length} of 20 schedules from seed 1 on FAILED`)
 })

@@ -18,7 +18,7 @@ test('elections and Zab keep their invariants, in schedules that reach every eve
   const reached: string[] = []
   for (const seed of seeds(200)) {
     const { ensemble, failure } = runSchedule(seed)
-    expect(failure, `npm run sim:consensus -- --seed ${seed}`).toBeNull()
+    expect(failure, `npm run sim -- consensus --seed ${seed}`).toBeNull()
     reached.push(...ensemble.reached)
   }
 

@@ -11,7 +11,7 @@ import { TARGETED_SCENARIOS } from '../../src/mutants/targeted-scenarios.ts'
 import { simulate } from '../../src/run/simulation.ts'
 import { scenarioWithFeatures } from '../../src/scenario/generator.ts'
 
-/** Bugs that nearly every run reveals. `npm run sim:mutants` tests the others. */
+/** Bugs that nearly every run reveals. `npm run sim -- mutants` tests the others. */
 const OBVIOUS = [
   'no-accepted-epoch',
   'history-not-synced',
@@ -23,7 +23,7 @@ const OBVIOUS = [
 const scenarioOf = (seed: number) => scenarioWithFeatures(seed, 'ephemerals', 'crash')
 const SEEDS_MAX = 40
 const SOURCES = fileURLToPath(new URL('../../src', import.meta.url))
-const COMMAND = fileURLToPath(new URL('../../dist/cli/run-mutants.js', import.meta.url))
+const COMMAND = fileURLToPath(new URL('../../src/cli/run-mutants.ts', import.meta.url))
 
 test('there are enough planted bugs, and their names are unique', () => {
   expect(MUTANTS.length).toBeGreaterThanOrEqual(15)

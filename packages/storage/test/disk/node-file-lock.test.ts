@@ -7,7 +7,7 @@ import { WatchedFiles } from '../../../../tests/support/watched-files.ts'
 import type { FileLock } from '../../src/disk/disk.ts'
 import { lockFiles } from '../../src/disk/node-file-lock.ts'
 
-const COMPILED = new URL('../../dist/disk/node-file-lock.js', import.meta.url).href
+const MODULE = new URL('../../src/disk/node-file-lock.ts', import.meta.url).href
 
 /** Windows has no SIGSTOP, and may keep the name of a removed file while that is open. */
 const posixTest = test.runIf(process.platform !== 'win32')
@@ -40,7 +40,7 @@ function locked(paths: readonly string[], about = 'a test'): FileLock {
 /** Starts another process and resolves once it has locked the file. */
 async function otherProcess(file: string): Promise<ChildProcess> {
   const program = `
-    const { lockFiles } = await import(${JSON.stringify(COMPILED)})
+    const { lockFiles } = await import(${JSON.stringify(MODULE)})
     const { isHeld } = lockFiles([${JSON.stringify(file)}], 'clients on port 4711')
     console.log(isHeld)
     setInterval(() => {}, 1000)`

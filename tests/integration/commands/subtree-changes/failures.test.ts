@@ -15,7 +15,7 @@ import { ServerFixture } from '../../server-fixture.ts'
 import { ShellStage } from '../../shell-stage.ts'
 import { RequestGate } from './request-gate.ts'
 
-const PROGRAM = join(import.meta.dirname, '../../../../packages/cli/dist/bundle/main.js')
+const PROGRAM = join(import.meta.dirname, '../../../../dist/bundle/main.js')
 const CLOSED = [{ scheme: 'world', id: 'anyone', perms: 15 }]
 
 async function start() {

@@ -11,7 +11,9 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { type checks, expectingErrors, layouts } from '../../client-internals.ts'
+import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
+import * as layouts from '@tskeeper/protocol/layouts'
+import * as queues from '@tskeeper/protocol/queues'
 import { ensureDirectory, nodeNameOf, parentPathOf, readNode } from '../../nodes/directory.ts'
 import { hasHiddenPasswords, lastingAcl } from '../../nodes/existing-acl.ts'
 import { unlessAborted, type WaitOptions } from '../../session/cancellation.ts'
@@ -160,7 +162,7 @@ async function presentEntry(
 /** The entries with an id or a key, as new as the call. */
 async function lookUp(
   queue: QueueLocation,
-  by: checks.queues.JobQuery<'find'>['by'],
+  by: queues.JobQuery<'find'>['by'],
   text: string,
   signal: AbortSignal,
 ): Promise<EntryName[]> {

@@ -1,7 +1,7 @@
 // Inspects and repairs a queue without taking its jobs: the counts, single jobs, and the jobs in `failed`.
 
 import { isZooKeeperError } from '@tskeeper/client'
-import { layouts } from '../../client-internals.ts'
+import * as layouts from '@tskeeper/protocol/layouts'
 import { releaseLeaseOnDispose } from '../../lock/lease.ts'
 import { childPath, readNode } from '../../nodes/directory.ts'
 import { unlessAborted, type WaitOptions, withRecipeTimeout } from '../../session/cancellation.ts'

@@ -1,7 +1,9 @@
 // Lists the waiting, delayed and running jobs of a queue without taking them.
 
 import { decodeText, isZooKeeperError, type NodeValue, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks, layouts } from '../../client-internals.ts'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import * as layouts from '@tskeeper/protocol/layouts'
+import * as queues from '@tskeeper/protocol/queues'
 import { nodeNameOf, readNode } from '../../nodes/directory.ts'
 import { withRecipeTimeout } from '../../session/cancellation.ts'
 import { retryAcrossSessions } from '../../session/retry.ts'
@@ -104,7 +106,7 @@ export function stepsOf(zk: ZooKeeper, what: string, signal: AbortSignal | undef
 /** The entries in a state, a few at a time. It leaves out those that are put after its start, so it ends however fast they come. */
 export async function* pagesOf<T>(
   { zk, path, extension, isRankTime }: EntryQueue<T>,
-  state: checks.queues.JobQuery<'page'>['state'],
+  state: queues.JobQuery<'page'>['state'],
   first: string | null,
   step: Steps,
   size: number = PAGE,
@@ -113,9 +115,7 @@ export async function* pagesOf<T>(
   let after = first
   let zxid: number | null = null
   do {
-    const page: checks.queues.JobQueries['page']['answer'] = await step((signal) =>
-      extension.ask({ ...query, after, zxid }, signal),
-    )
+    const page: queues.JobQueries['page']['answer'] = await step((signal) => extension.ask({ ...query, after, zxid }, signal))
     const entries = page.names.flatMap((name) => parseEntryName(name) ?? [])
     // The client may have moved to a member without an index, whose listing also shows the later entries.
     const zxidMax = page.zxid === null ? zxid : null

@@ -11,7 +11,9 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { checks, layouts } from '../../client-internals.ts'
+import { isOpenAcl } from '@tskeeper/protocol'
+import * as layouts from '@tskeeper/protocol/layouts'
+import * as queues from '@tskeeper/protocol/queues'
 import { createEphemeral } from '../../nodes/create-ephemeral.ts'
 import { ensureDirectory, listDirectory, nodeNameOf, readNode } from '../../nodes/directory.ts'
 import { hasHiddenPasswords, lastingAcl } from '../../nodes/existing-acl.ts'
@@ -36,9 +38,9 @@ const TRANSACTION_BYTES_MAX = 64 * 1024
 /** An operation's bytes in a transaction, apart from its path, data and ACL. */
 const OPERATION_BYTES = 64
 
-type Progress = checks.queues.JobProgress
+type Progress = queues.JobProgress
 
-export function maintenanceOf<T>(queue: EntryQueue<T>): checks.queues.QueueMaintenance {
+export function maintenanceOf<T>(queue: EntryQueue<T>): queues.QueueMaintenance {
   const step = stepsOf(queue.zk, `maintaining ${queue.path}`, undefined)
   return {
     summary: () => step((signal) => summaryOf(queue, signal)),
@@ -48,8 +50,8 @@ export function maintenanceOf<T>(queue: EntryQueue<T>): checks.queues.QueueMaint
   }
 }
 
-async function summaryOf<T>(queue: EntryQueue<T>, signal: AbortSignal): Promise<checks.queues.QueueSummary | null> {
-  type Answer<Kind extends 'count' | 'page'> = checks.queues.JobQueries[Kind]['answer']
+async function summaryOf<T>(queue: EntryQueue<T>, signal: AbortSignal): Promise<queues.QueueSummary | null> {
+  type Answer<Kind extends 'count' | 'page'> = queues.JobQueries[Kind]['answer']
   const [{ extension }, clock] = [queue, { nowMs: queue.zk.runtime.clock.nowMs(), isRankTime: queue.isRankTime }]
   const [counts, page] = await Promise.all([
     extension.read<Answer<'count'>>({ kind: 'count', ...clock }, signal),
@@ -240,7 +242,7 @@ async function protectClaimsDirectory(zk: ZooKeeper, queue: string, signal: Abor
   const [acl, stat] = await Promise.all([settingAcl(zk, queue, OPEN_ACL, signal), zk.exists(claims)])
   await createEphemeral(zk, { path: marker, data: '', acl: acl ?? OPEN_ACL }, signal)
   // If masked password hashes prevented copying the queue's ACL and the new directory ended up open to everyone, delete it and fail.
-  if (stat !== null || acl !== null || !checks.isOpenAcl((await zk.getAcl(claims)).acl)) return
+  if (stat !== null || acl !== null || !isOpenAcl((await zk.getAcl(claims)).acl)) return
   // A worker may have put its claim there meanwhile, which must stay.
   await zk.delete(marker)
   await unless(['NOT_EMPTY', 'NO_NODE'], zk.delete(claims))

@@ -5,7 +5,10 @@
 // So the index of a failed operation tells a lost claim from a refused write, and a job may put its own key again.
 
 import { isZooKeeperError, TransactionError, type TransactionOperation, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks, layouts, queues } from '../../client-internals.ts'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
+import { rules } from '@tskeeper/protocol/basics'
+import * as layouts from '@tskeeper/protocol/layouts'
+import * as queues from '@tskeeper/protocol/queues'
 import { ensureDirectory, rootClientOf } from '../../nodes/directory.ts'
 import { isQuotaOrMemoryError, isSessionExpiredError, isTransientError } from '../../session/retry.ts'
 import { QueueExtension } from '../queue-extension.ts'
@@ -33,7 +36,7 @@ export function attachedPutOf(zk: ZooKeeper, queue: QueueWithPut, put: readonly 
   if (prepared === undefined)
     throw new ZooKeeperError(
       'BAD_ARGUMENTS',
-      `attachPut: the first argument ${checks.rules.mustBe('a queue, such as new FifoQueue(zk, path)', queue).message}`,
+      `attachPut: the first argument ${rules.mustBe('a queue, such as new FifoQueue(zk, path)', queue).message}`,
     )
   if (rootClientOf(prepared.zk) === rootClientOf(zk) && prepared.zk.chroot === zk.chroot)
     return { queue: queue.path, entry: prepared.entry }
@@ -204,7 +207,7 @@ export class AttachedWrites {
   #mayBeTooLarge(): boolean {
     const sizeOf = (write: Write): number => Object(isPut(write) ? write.entry : write).data?.length ?? 0
     const isLarge = this.#writes.reduce((sum, write) => sum + sizeOf(write), 0) > SMALL_DATA_BYTES
-    return isLarge && !checks.hooksOf(this.#zk).knowsRequestLimit() && ++this.#lossCount >= LOSSES_MAX
+    return isLarge && !hooksOf(this.#zk).knowsRequestLimit() && ++this.#lossCount >= LOSSES_MAX
   }
 }
 

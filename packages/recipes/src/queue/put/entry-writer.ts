@@ -25,7 +25,10 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { checks, expectingErrors, layouts, queues } from '../../client-internals.ts'
+import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
+import * as layouts from '@tskeeper/protocol/layouts'
+import * as queues from '@tskeeper/protocol/queues'
 import { createEphemeral } from '../../nodes/create-ephemeral.ts'
 import { childPath, ensureDirectory, rootClientOf } from '../../nodes/directory.ts'
 import { deleteOwnEphemeralWithinSessionTimeout } from '../../nodes/protected-create.ts'
@@ -567,7 +570,7 @@ function abortAfterLosses(zk: ZooKeeper, losses: Losses): Disposable & { readonl
   const controller = new AbortController()
   const stop = zk.on('state', ({ state }) => {
     // The client sends no write above a limit that it knows.
-    if (state !== 'suspended' || checks.hooksOf(zk).knowsRequestLimit()) return
+    if (state !== 'suspended' || hooksOf(zk).knowsRequestLimit()) return
     if (++losses.count >= LOSSES_MAX) controller.abort()
   })
   return { signal: controller.signal, [Symbol.dispose]: stop }

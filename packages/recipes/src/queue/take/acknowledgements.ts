@@ -4,7 +4,7 @@
 // request. None depends on another claim: if the transaction fails, or the client closes before the reply, each is repeated alone.
 
 import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks } from '../../client-internals.ts'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 
 /** The most characters in the paths of one transaction, far below the servers' request size limit. */
 const PATH_LENGTH_MAX = 16 * 1024
@@ -38,7 +38,7 @@ export class Acknowledgements {
         paths: [],
         repeats: [],
         pathLength: 0,
-        withdraw: checks.hooksOf(this.#zk).defer(send),
+        withdraw: hooksOf(this.#zk).defer(send),
       }
       void Promise.resolve().then(send)
     }
@@ -51,7 +51,7 @@ export class Acknowledgements {
 
   #send(): void {
     if (this.#open === null) return
-    const [hooks, { paths, repeats, withdraw, resolve, reject }] = [checks.hooksOf(this.#zk), this.#open]
+    const [hooks, { paths, repeats, withdraw, resolve, reject }] = [hooksOf(this.#zk), this.#open]
     const path = paths[0] ?? ''
     this.#open = null
     withdraw()

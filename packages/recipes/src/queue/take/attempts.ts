@@ -8,8 +8,9 @@
 // If an ACL or a hard quota refuses the child, each client counts its own claims in memory.
 
 import { isZooKeeperError, type Stat, type ZooKeeper } from '@tskeeper/client'
+import { WITHOUT_PINS_OPTION } from '@tskeeper/client/internal/recipe-hooks'
+import * as layouts from '@tskeeper/protocol/layouts'
 import type { UnknownOptionHints } from '../../argument-rules.ts'
-import { checks, layouts } from '../../client-internals.ts'
 import { rootClientOf } from '../../nodes/directory.ts'
 import { retryAcrossSessions, retryInSession } from '../../session/retry.ts'
 
@@ -66,7 +67,7 @@ export function countJobAttempt(zk: ZooKeeper, path: string, stat: Stat, isCount
 
 async function rewriteAcl(zk: ZooKeeper, path: string, version: number): Promise<void> {
   try {
-    const options = { version, [checks.WITHOUT_PINS_OPTION]: true }
+    const options = { version, [WITHOUT_PINS_OPTION]: true }
     await retryInSession(zk, null, async () => zk.setAcl(path, (await zk.getAcl(path)).acl, options))
   } catch (error) {
     // BAD_VERSION means that an earlier attempt succeeded and its reply was lost.

@@ -5,8 +5,11 @@
 // acknowledgement's reply. A consumer that must list the queue does so ahead of both, where the listing waits for no fsync.
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import { inspected } from '@tskeeper/client/internal/callback-errors'
+import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
+import { loggerOf, warnOfIncident } from '@tskeeper/client/internal/warning-logger'
 import { failureReasonText, type Rule, rules } from '../../argument-rules.ts'
-import { checks, expectingErrors, loggerOf } from '../../client-internals.ts'
 import { nodeNameOf } from '../../nodes/directory.ts'
 import { handlerBackoffMs, repeatAcrossSessions } from '../../session/background-loop.ts'
 import { Cancellation, pause, unlessAborted, untilAborted } from '../../session/cancellation.ts'
@@ -112,7 +115,7 @@ const BLOCKING_MS = 100
 const DELAY = rules.duration(
   rules.number('a number of milliseconds, or a function such as (attempt) => 1000 * attempt', 0, RANK_MAX),
 )
-const isDelay = (value: unknown): value is number => checks.inspected(() => DELAY.check(value, () => undefined) === value, false)
+const isDelay = (value: unknown): value is number => inspected(() => DELAY.check(value, () => undefined) === value, false)
 
 export const CONSUMER_OPTIONS_RULE: Rule = checks.endlessOptions<ProcessOptions>(
   {
@@ -330,7 +333,7 @@ export class Consumer<T> implements ConsumerSlots {
       if (refusal === 'other') return await this.#afterFailure(slot, error)
       if (refusal !== 'full') return await this.#afterRefusedAcknowledgement(entry, error)
       const message = `the job ${entry.path} is done, but a queue has no room for its put, so it runs again`
-      checks.warnOfIncident(this.#zk, 'full queue', message, logFieldsOf(entry.path, error))
+      warnOfIncident(this.#zk, 'full queue', message, logFieldsOf(entry.path, error))
       await this.#return(slot, this.#putBack(slot, entry.postpone(FULL_TARGET_MS), FULL_TARGET_MS, false))
     }
   }
@@ -365,7 +368,7 @@ export class Consumer<T> implements ConsumerSlots {
     await using _ = entry
     if (!isSessionExpiredError(error)) throw error
     const message = `the job ${entry.path} is done, but its claim was lost, so it may run again unless it was cancelled`
-    checks.warnOfIncident(this.#zk, 'lost claim', message, logFieldsOf(entry.path))
+    warnOfIncident(this.#zk, 'lost claim', message, logFieldsOf(entry.path))
   }
 
   #backoff({ attempt, path }: TakenEntry, cause: unknown): { delayMs: number | null; reportFault?: () => void } {

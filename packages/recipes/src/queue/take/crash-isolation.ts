@@ -12,7 +12,7 @@
 // reserves room for a kind of job, its `Risk`, and says in its terms which kinds it accepts or defers.
 
 import type { Acl, ZooKeeper } from '@tskeeper/client'
-import { type checks, queues } from '../../client-internals.ts'
+import * as queues from '@tskeeper/protocol/queues'
 import { rootClientOf } from '../../nodes/directory.ts'
 
 /** Without `timeoutMs`, a job that has run this long no longer keeps others waiting, because it may never end. */
@@ -75,7 +75,7 @@ export class CrashIsolation {
   }
 
   /** The risks that conflict with a job of this client. Such jobs wait, and later ones overtake them. */
-  get terms(): Pick<checks.queues.WorkerTerms, 'attemptsMax' | 'deferred'> {
+  get terms(): Pick<queues.WorkerTerms, 'attemptsMax' | 'deferred'> {
     return { attemptsMax: this.#attemptsMax, deferred: RISKS.filter((risk) => this.#defers(risk)) }
   }
 

@@ -14,7 +14,11 @@ import {
   type TransactionOperation,
   type ZooKeeper,
 } from '@tskeeper/client'
-import { checks, expectingErrors, layouts, loggerOf } from '../../client-internals.ts'
+import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
+import { type Grant, type HeldJob, hooksOf } from '@tskeeper/client/internal/recipe-hooks'
+import { loggerOf } from '@tskeeper/client/internal/warning-logger'
+import * as layouts from '@tskeeper/protocol/layouts'
+import * as queues from '@tskeeper/protocol/queues'
 import { NodeLease } from '../../lock/node-lease.ts'
 import { ensureDirectory, nodeNameOf, parentPathOf, readNode, rootClientOf } from '../../nodes/directory.ts'
 import { handlerBackoffMs } from '../../session/background-loop.ts'
@@ -128,8 +132,8 @@ export class EntryClaimer {
 
   /** Lets the leader choose and claim entries. `look` sends the read that follows in the same round trip, and returns them. */
   claimFromLeader(
-    terms: checks.queues.WorkerTerms,
-    look: (mark: string) => Promise<readonly checks.HeldJob[]>,
+    terms: queues.WorkerTerms,
+    look: (mark: string) => Promise<readonly HeldJob[]>,
     signal: AbortSignal,
   ): Promise<Claimed> {
     const slots: Slot[] = []
@@ -141,12 +145,8 @@ export class EntryClaimer {
   }
 
   /** Adds a slot for each claim that the leader has made. Rejects only if it has made none. */
-  async #askLeader(
-    terms: checks.queues.WorkerTerms,
-    look: (mark: string) => Promise<readonly checks.HeldJob[]>,
-    slots: Slot[],
-  ): Promise<void> {
-    const [zk, hooks] = [this.#zk, checks.hooksOf(this.#zk)]
+  async #askLeader(terms: queues.WorkerTerms, look: (mark: string) => Promise<readonly HeldJob[]>, slots: Slot[]): Promise<void> {
+    const [zk, hooks] = [this.#zk, hooksOf(this.#zk)]
     const [mark, { sessionId }] = [makeUuid(zk.runtime.random), zk]
     const [claiming, looking] = await Promise.allSettled([
       hooks.claimJobs(this.#entries, { terms, text: layouts.claimText(mark, hooks.name) }, this.#queue.acl),
@@ -177,7 +177,7 @@ export class EntryClaimer {
   }
 
   /** The claims of a request that has failed. Asking the leader again would make others, and leave these until the session ends. */
-  async #findLostClaims(error: unknown, mark: string): Promise<checks.Grant> {
+  async #findLostClaims(error: unknown, mark: string): Promise<Grant> {
     const zk = this.#zk
     if (!isZooKeeperError(error) || !(error.mayHaveBeenApplied || isTransientError(error))) throw error
     if (!error.mayHaveBeenApplied) return { areCounted: [], names: () => [] }
@@ -270,7 +270,7 @@ export class EntryClaimer {
   /** How many of the claims fit into one transaction. */
   #transactionSize(slots: readonly Slot[], capacity: number | null): number {
     const pathLength = this.#zk.chroot.length + Math.max(...slots.map(({ path }) => path.length))
-    const ownBytes = JSON.stringify(this.#queue.acl).length + checks.hooksOf(this.#zk).name.length
+    const ownBytes = JSON.stringify(this.#queue.acl).length + hooksOf(this.#zk).name.length
     const bySize = TRANSACTION_BYTES_MAX / (CLAIM_BYTES + ownBytes + 3 * pathLength)
     return Math.max(1, Math.floor(Math.min(bySize, nodeQuotaAboveReserve(capacity) / CONSUMERS_MAX)))
   }
@@ -360,7 +360,7 @@ export class EntryClaimer {
     isCounted: boolean,
     departure: TransactionOperation | null,
   ): TransactionOperation[] {
-    const data = encodeText(layouts.claimText(mark, checks.hooksOf(this.#zk).name))
+    const data = encodeText(layouts.claimText(mark, hooksOf(this.#zk).name))
     const operations = fence === null ? [] : [fence(slots.length)]
     for (const { path, claimPath } of slots) {
       operations.push({ type: 'create', path: claimPath, data, mode: 'ephemeral', acl: this.#queue.acl })

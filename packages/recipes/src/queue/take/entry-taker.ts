@@ -1,7 +1,7 @@
 // Waits for a queue's entries and claims them, for `take`, `poll` and `process`. It runs the states of `taker-states.ts`.
 
 import { isZooKeeperError } from '@tskeeper/client'
-import { checks } from '../../client-internals.ts'
+import { warn } from '@tskeeper/client/internal/warning-logger'
 import { unlessAborted } from '../../session/cancellation.ts'
 import { backOffUntilConnected, isQuotaOrMemoryError, isSessionExpiredError, untilConnected } from '../../session/retry.ts'
 import type { QueueListing } from '../backlog-cache.ts'
@@ -86,7 +86,7 @@ export class EntryTaker {
         const isJoining = state === 'idle' || state === 'taking turns' || state === 'creating'
         if (isQuotaOrMemoryError(error) && waits && !isJoining) {
           if (await unlessAborted(signal, (standstill ??= new QuotaStandstill(zk, path)).isReached())) throw error
-          checks.warn(`${path} has no space for a claim, so consumers wait: raise the limit, or delete nodes`, zk)
+          warn(`${path} has no space for a claim, so consumers wait: raise the limit, or delete nodes`, zk)
         } else if (!isSessionExpiredError(error) || zk.state === 'expired') {
           // Without rights, a worker would wait for ever, and look healthy. But one that has lost a race can claim without a turn.
           if (isZooKeeperError(error, 'NO_AUTH') ? state !== 'taking turns' : !isJoining || !isQuotaOrMemoryError(error))

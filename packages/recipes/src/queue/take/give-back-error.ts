@@ -1,7 +1,8 @@
 // The errors with which a handler ends a job without using up an attempt.
 
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import { inspected } from '@tskeeper/client/internal/callback-errors'
 import { rules } from '../../argument-rules.ts'
-import { checks } from '../../client-internals.ts'
 import { RANK_MAX } from '../entry-name.ts'
 
 /** A job that is given back never runs out of attempts, so it must not return at once. */
@@ -58,7 +59,7 @@ export class GiveBackError extends Error {
 
 /** The delay of a `GiveBackError`, 0 if it has none, and null for other errors. Uses the name, because a program may load two copies of this package. */
 export function giveBackDelayOf(error: unknown): number | null {
-  return checks.inspected(() => {
+  return inspected(() => {
     const { name, delayMs } = Object(error)
     if (name !== 'GiveBackError') return null
     return Number.isFinite(delayMs) ? Math.min(RANK_MAX, Math.max(DELAY_MS_MIN, delayMs)) : 0
@@ -68,7 +69,7 @@ export function giveBackDelayOf(error: unknown): number | null {
 /** Whether an error or one of its causes is the reason of the aborted signal, or an `AbortError`, which many libraries throw in its place. */
 export function isAbortBy(error: unknown, signal: AbortSignal | undefined): boolean {
   if (signal?.aborted !== true) return false
-  return checks.inspected(() => {
+  return inspected(() => {
     for (let depth = 0, cause = error; depth < CAUSES_MAX && cause !== undefined; depth++, cause = Object(cause).cause)
       if (cause === signal.reason || Object(cause).name === 'AbortError') return true
     return false

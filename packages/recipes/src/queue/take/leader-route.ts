@@ -1,7 +1,9 @@
 // The steps of a call whose servers have the extension for queues: the member says which jobs are free, and the leader claims them.
 
 import { isZooKeeperError, TransactionError } from '@tskeeper/client'
-import { type checks, layouts } from '../../client-internals.ts'
+import { type HeldJob } from '@tskeeper/client/internal/recipe-hooks'
+import * as layouts from '@tskeeper/protocol/layouts'
+import * as queues from '@tskeeper/protocol/queues'
 import { recheckIntervalMs } from '../../session/background-loop.ts'
 import { unlessAborted } from '../../session/cancellation.ts'
 import { isQuotaNearlyFull } from '../quota-reserve.ts'
@@ -10,9 +12,9 @@ import type { LinePlace } from './member-line.ts'
 import type { Chooser, NamedClaims, TakenQueue } from './named-claims.ts'
 import type { ConsumerSlots, ExtensionState, Finding, Step } from './taker-states.ts'
 
-type Outlook = checks.queues.Outlook
+type Outlook = queues.Outlook
 
-const NO_CHOICE: checks.queues.Choice = { jobs: [], deferred: [], nextMs: Number.POSITIVE_INFINITY }
+const NO_CHOICE: queues.Choice = { jobs: [], deferred: [], nextMs: Number.POSITIVE_INFINITY }
 
 export class LeaderRoute {
   readonly #queue: TakenQueue
@@ -72,7 +74,7 @@ export class LeaderRoute {
     const accepted = risks.filter((risk) => risk !== 0 && isolation?.reserve(risk))
     const terms = this.#queue.terms.of(count, isolation, accepted)
     let outlook: Outlook | null = null
-    const look = async (mark: string): Promise<readonly checks.HeldJob[]> => {
+    const look = async (mark: string): Promise<readonly HeldJob[]> => {
       place?.listen()
       const reading = await extension.readOnce<Outlook>({ kind: 'look', terms, mark, waits: place !== null })
       if (reading === null || reading === 'building') return []

@@ -3,7 +3,7 @@
 // A worker without rivals lists the queue and claims its first jobs. Idle workers, and those that have lost a race, take turns in a wait
 // queue. Only the first one claims, and the transaction with its claims also deletes its node.
 
-import { layouts } from '../../client-internals.ts'
+import * as layouts from '@tskeeper/protocol/layouts'
 import { recheckIntervalMs } from '../../session/background-loop.ts'
 import { unlessAborted } from '../../session/cancellation.ts'
 import { watchChildren } from '../../session/shared-watch.ts'

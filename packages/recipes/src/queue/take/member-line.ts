@@ -2,7 +2,9 @@
 // form a line of their own. The member's event wakes the first, and each call that leaves wakes those behind it.
 
 import type { ZooKeeper } from '@tskeeper/client'
-import { checks, layouts, queues } from '../../client-internals.ts'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
+import * as layouts from '@tskeeper/protocol/layouts'
+import * as queues from '@tskeeper/protocol/queues'
 import { rootClientOf } from '../../nodes/directory.ts'
 import { settlesWithin } from '../client-wait-queue.ts'
 
@@ -56,7 +58,7 @@ export class LinePlace implements Disposable {
     line.mayBeKnown ||= this.mayHaveJoined
     this.mayHaveJoined = true
     this.#wokenBy = null
-    this.#listening = line.stopListening ??= checks.hooksOf(this.#zk).listenInLine(this.#path, () => {
+    this.#listening = line.stopListening ??= hooksOf(this.#zk).listenInLine(this.#path, () => {
       line.stopListening = null
       line.isKnown = false
       line.mayBeKnown = false

@@ -2,7 +2,7 @@
 // So does a worker whose servers have refused the leader's claims, because only these know what to do at a quota or with an odd ACL.
 
 import type { ZooKeeper } from '@tskeeper/client'
-import { type checks, queues } from '../../client-internals.ts'
+import * as queues from '@tskeeper/protocol/queues'
 import { rootClientOf } from '../../nodes/directory.ts'
 import { unlessAborted, untilDoneOrAborted } from '../../session/cancellation.ts'
 import type { Waiter } from '../client-wait-queue.ts'
@@ -28,7 +28,7 @@ export interface TakenQueue extends SourceQueue {
 }
 
 /** Chooses from a state of the queue that is no older than the call. */
-export type Chooser = (terms: checks.queues.WorkerTerms) => Promise<checks.queues.Choice>
+export type Chooser = (terms: queues.WorkerTerms) => Promise<queues.Choice>
 
 export interface NamedStep extends Step {
   /** With `none`: no job may be claimed before this delay is over, or the queue changes, or else `changed` resolves. */
@@ -46,7 +46,7 @@ interface Calls {
 const callsOfClient = new WeakMap<ZooKeeper, Map<string, Calls>>()
 
 /** How many of a choice's first jobs the calls that share it have tried to claim. */
-const passedOfChoice = new WeakMap<checks.queues.Choice, number>()
+const passedOfChoice = new WeakMap<queues.Choice, number>()
 
 export class NamedClaims {
   readonly #queue: TakenQueue
@@ -135,8 +135,8 @@ export class NamedClaims {
 }
 
 /** The next `count` jobs that no other call of the client claims, and one more if there is one. */
-function nextJobs(choice: checks.queues.Choice, count: number, { claiming }: Calls): checks.queues.Choice['jobs'] {
-  const open: checks.queues.Choice['jobs'][number][] = []
+function nextJobs(choice: queues.Choice, count: number, { claiming }: Calls): queues.Choice['jobs'] {
+  const open: queues.Choice['jobs'][number][] = []
   for (let at = passedOfChoice.get(choice) ?? 0, job; open.length <= count && (job = choice.jobs[at++]);) {
     if (open.length === 0) passedOfChoice.set(choice, at - 1)
     if (!claiming.has(job.name)) open.push(job)

@@ -2,7 +2,7 @@
 // call gives them up.
 
 import type { Acl, ZooKeeper } from '@tskeeper/client'
-import { layouts } from '../../client-internals.ts'
+import * as layouts from '@tskeeper/protocol/layouts'
 import { ensureDirectory, makeContainerCollectable, rootClientOf } from '../../nodes/directory.ts'
 import { unlessAborted } from '../../session/cancellation.ts'
 

@@ -8,6 +8,10 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
+import * as checks from '@tskeeper/client/internal/argument-checks'
+import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
+import * as layouts from '@tskeeper/protocol/layouts'
+import * as queues from '@tskeeper/protocol/queues'
 import {
   CLEANUP_METHOD_SIGNATURE,
   failureReasonText,
@@ -16,7 +20,6 @@ import {
   WAIT_METHOD_SIGNATURE,
   waitOptionsRule,
 } from '../../argument-rules.ts'
-import { checks, expectingErrors, layouts, queues } from '../../client-internals.ts'
 import { leaseAsJson, makeOwnGetters } from '../../lock/lease.ts'
 import { NodeLease } from '../../lock/node-lease.ts'
 import { childPath, ensureDirectory, parentPathOf } from '../../nodes/directory.ts'

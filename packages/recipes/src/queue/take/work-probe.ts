@@ -3,7 +3,8 @@
 // It polls a queue that has entries or is in use, because a watch would wake every waiter for every job. It watches a queue that stays
 // empty, and goes back to polling at the first event. While a limit is reached, the entries do not matter, so it sends no requests.
 
-import { type checks, layouts, queues } from '../../client-internals.ts'
+import * as layouts from '@tskeeper/protocol/layouts'
+import * as queues from '@tskeeper/protocol/queues'
 import { recheckIntervalMs } from '../../session/background-loop.ts'
 import { retryInSession } from '../../session/retry.ts'
 import { type QueueListing, readListing, retainQueueView, watchBacklog } from '../backlog-cache.ts'
@@ -11,19 +12,19 @@ import { settlesWithin, type Waiter, type WorkProbe } from '../client-wait-queue
 import type { TakenQueue } from './named-claims.ts'
 
 /** By their terms. Many concurrent calls share a listing, and each would otherwise step over the jobs of all others. */
-const choicesOfListing = new WeakMap<QueueListing, Map<string, checks.queues.Choice>>()
+const choicesOfListing = new WeakMap<QueueListing, Map<string, queues.Choice>>()
 
 /** The jobs that a worker with these terms would claim if the pause and the limits allowed it, and maybe some of the next. */
 export function chooseFromListing(
   queue: TakenQueue,
   listing: QueueListing,
-  terms: checks.queues.WorkerTerms,
-  interruptionsOf: checks.queues.KnownQueue['interruptionsOf'] = () => 0,
-): checks.queues.Choice {
+  terms: queues.WorkerTerms,
+  interruptionsOf: queues.KnownQueue['interruptionsOf'] = () => 0,
+): queues.Choice {
   const [[index, claims], all, nowMs] = [listing, Number.POSITIVE_INFINITY, queue.zk.runtime.clock.nowMs()]
   queue.terms.backlogSize = index.size
   queue.terms.keepPassedOver((name) => index.get(name) !== undefined)
-  const choose = (count: number): checks.queues.Choice => {
+  const choose = (count: number): queues.Choice => {
     index.setClaims(claims ?? [])
     index.advance(nowMs, all)
     return queues.chooseJobs({ index, interruptionsOf, scanMax: all }, { count: all }, { ...terms, count, nowMs })

@@ -5,7 +5,7 @@
 // delay, and then waits as if it were at the queue's end.
 
 import type { ZooKeeper } from '@tskeeper/client'
-import { type checks, queues } from '../../client-internals.ts'
+import * as queues from '@tskeeper/protocol/queues'
 import type { EntryName } from '../entry-name.ts'
 import type { CrashIsolation } from './crash-isolation.ts'
 
@@ -56,7 +56,7 @@ export class WorkerTerms {
   }
 
   /** The present terms for `count` jobs. */
-  of(count: number, isolation: CrashIsolation | null, accepted: readonly number[] | null = null): checks.queues.WorkerTerms {
+  of(count: number, isolation: CrashIsolation | null, accepted: readonly number[] | null = null): queues.WorkerTerms {
     const { clock, random } = this.#zk.runtime
     const [nowMs, skipped, demoted] = [clock.nowMs(), [] as string[], [] as string[]]
     for (const [name, { untilMs, untilClaimCount }] of this.#passedOver) {

@@ -191,6 +191,8 @@ function readBytes(disk: Disk, fileName: string): Uint8Array | null {
     const text = Object.hasOwn(embeddedPage, fileName) ? embeddedPage[fileName] : undefined
     return text === undefined ? null : Buffer.from(text, 'base64')
   }
-  const path = fileURLToPath(new URL(`./console-page/${fileName}`, import.meta.url))
+  // The page is beside the bundled server. A server that runs from its sources uses the checkout's build.
+  const bundle = import.meta.url.endsWith('.ts') ? '../../../../../dist/bundle' : '.'
+  const path = fileURLToPath(new URL(`${bundle}/console-page/${fileName}`, import.meta.url))
   return disk.exists(path) ? disk.readFile(path) : null
 }

@@ -421,7 +421,7 @@ function admin(): ConfigEntry[] {
     setting('controllerPort', 'port', "Port on which Apache's test server accepts commands that make it fail.", {
       ...common,
       status: 'not yet',
-      note: 'There is no such port. Tests can stop, pause and disconnect servers with `@tskeeper/testing`.',
+      note: 'There is no such port. Tests can stop, pause and disconnect servers with `tskeeper/testing`.',
     }),
     setting(
       'admin.rateLimiterIntervalInMS',

@@ -323,7 +323,7 @@ function postBatch(to: ThreadState): void {
 const REPORT_INTERVAL_MAX_MS = 500
 
 function threadProgram(): URL {
-  return new URL('./io-thread-main.js', import.meta.url)
+  return new URL(import.meta.url.endsWith('.ts') ? './io-thread-main.ts' : './io-thread-main.js', import.meta.url)
 }
 
 /** Returns the launcher of I/O threads. Warns and returns null if the runtime does not support them. */

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { freePort, PortPool } from '../../packages/bench/src/harness/ports.ts'
+import { freePort, PortPool } from '../src/ports.ts'
 
 test('ports are reused when the range is exhausted, but not the most recent ones', async () => {
   const pool = await PortPool.claim({ TSKEEPER_TEST_PORTS: '31500-31900', VITEST_POOL_ID: '1' })

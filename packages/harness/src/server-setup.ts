@@ -1,20 +1,25 @@
 // The configuration and the commands with which tests and benchmarks run a server in the foreground.
 
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 /** Values of zoo.cfg; null removes a line of the template. */
 export type ServerConfig = Readonly<Record<string, string | number | null>>
 
-const REPOSITORY = fileURLToPath(new URL('../../../..', import.meta.url))
+const REPOSITORY = fileURLToPath(new URL('../../..', import.meta.url))
 /** The path of Debian's package `libzookeeper-java`. Its manifest names the other jars. */
 export const APACHE_JAR = '/usr/share/java/zookeeper.jar'
+
+/** The file of the command `tskeeper` in a built checkout of any release. */
+export function programOf(checkout: string = REPOSITORY): string {
+  return join(checkout, JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8')).bin.tskeeper)
+}
 
 /** The command for the server of a built checkout. The caller appends the path of zoo.cfg. */
 export function tskeeperCommand(checkout: string = REPOSITORY): string[] {
   return process.platform === 'win32'
-    ? [process.execPath, join(checkout, 'packages/cli/dist/bundle/main.js'), 'server', 'start-foreground']
+    ? [process.execPath, programOf(checkout), 'server', 'start-foreground']
     : [join(checkout, 'bin', 'zkServer.sh'), 'start-foreground']
 }
 

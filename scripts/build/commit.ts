@@ -11,12 +11,12 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const ARCHIVED = '$Format:%H$'
 
 /** The replacements for a bundler's option `define`. `TSKEEPER_COMMIT` names the commit of sources that were copied without git. */
-export function commitDefinition(root = ROOT, environment = process.env) {
-  const commit = [ARCHIVED, checkedOut(root), environment.TSKEEPER_COMMIT].find((text) => /^[0-9a-f]{7,64}$/.test(text ?? ''))
+export function commitDefinition(root: string = ROOT, environment: NodeJS.ProcessEnv = process.env): Record<string, string> {
+  const commit = [ARCHIVED, checkedOut(root), environment['TSKEEPER_COMMIT']].find((text) => /^[0-9a-f]{7,64}$/.test(text ?? ''))
   return { BUILD_COMMIT: JSON.stringify(commit ?? null) }
 }
 
-function checkedOut(root) {
+function checkedOut(root: string): string | undefined {
   // Without its own repository, git would answer for the project in which tskeeper is installed.
   const repository = join(root, '.git')
   if (!existsSync(repository)) return undefined

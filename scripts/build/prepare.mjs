@@ -1,14 +1,14 @@
 // npm runs this script as `prepare`: after `npm ci` in a checkout, and in the temporary clone of an installation from the
-// repository. `bun add --trust` runs it in the project's `node_modules`.
+// repository. `npm run tarball` runs it, too, so that it works in a new clone. It is JavaScript, so that an old Node gets to the check.
 //
-// `npm install --global` (npm 11) damages that clone. It installs the clone globally instead of its dependencies, so the compiler
+// `npm install --global` (npm 11) damages that clone. It installs the clone globally instead of its dependencies, so the bundler
 // is missing. And it leaves a link to the clone in the place of the package, which breaks when npm removes the clone. This script
 // repairs both.
 
 import '../../packages/cli/bin/require-node.js'
 import { execSync } from 'node:child_process'
-import { existsSync, lstatSync, mkdirSync, readFileSync, realpathSync, rmSync, unlinkSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+import { existsSync, lstatSync, mkdirSync, readFileSync, realpathSync, unlinkSync } from 'node:fs'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
@@ -21,14 +21,10 @@ function npm(words) {
   execSync(`npm ${words} --no-global`, { cwd: ROOT, stdio: ['ignore', 2, 2], env: environment })
 }
 
-const needsTools = !existsSync(join(ROOT, 'node_modules', 'typescript'))
-if (needsTools) npm('ci --ignore-scripts --include=dev')
-// npm calls `prepare` twice in a clone: after the installation of the dependencies, and before it packs. The second call names
-// the repository.
-const isBuilt = process.env.npm_package_resolved !== undefined && existsSync(join(ROOT, 'packages/cli/dist/bundle/main.js'))
-if (!isBuilt) npm('run build')
-// The tools take hundreds of megabytes, which must not stay in a project.
-if (needsTools && basename(dirname(ROOT)) === 'node_modules') rmSync(join(ROOT, 'node_modules'), { recursive: true })
+if (!existsSync(join(ROOT, 'node_modules', 'rolldown'))) npm('ci --ignore-scripts --include=dev')
+// npm calls `prepare` twice in a clone: after the installation of the dependencies, and before it packs.
+const { buildIfStale } = await import('./current.ts')
+buildIfStale()
 if (isGlobal === 'true' && prefix !== undefined) makePlace()
 
 function makePlace() {

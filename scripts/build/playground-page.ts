@@ -2,48 +2,32 @@
 
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { build, type Plugin } from 'esbuild'
+import { join, relative } from 'node:path'
+import type { Plugin } from 'rolldown'
+import { bundleScript, bundleStyle } from './browser.ts'
+import { ROOT, sourcePath } from './bundle.ts'
 
-const ROOT = fileURLToPath(new URL('..', import.meta.url))
-const SOURCES = join(ROOT, 'packages/playground/src')
+const SOURCES = sourcePath('playground/src')
 const PLATFORM = join(SOURCES, 'node-platform.ts')
+/** The globals of Node that the page replaces with the exports of `PLATFORM`. */
+const GLOBALS = ['Buffer', 'SharedArrayBuffer', 'process', 'setImmediate']
 
 const NODE_MODULES: Plugin = {
   name: 'node-modules',
-  setup(bundler) {
-    bundler.onResolve({ filter: /^node:/ }, ({ path }) => ({ path, namespace: 'node' }))
-    bundler.onLoad({ filter: /./, namespace: 'node' }, ({ path }) => ({
-      contents: `module.exports = process.getBuiltinModule(${JSON.stringify(path)})`,
-      resolveDir: SOURCES,
-    }))
+  resolveId: { filter: { id: /^node:/ }, handler: (id) => `\0${id}` },
+  load: {
+    filter: { id: /^\0node:/ },
+    handler: (id) => `module.exports = require(${JSON.stringify(PLATFORM)}).process.getBuiltinModule('${id.slice(1)}')`,
   },
 }
 
 /** With `manualUrl`, the page links to the manual. */
 export async function playgroundPage(manualUrl?: string): Promise<string> {
-  const { outputFiles, metafile } = await build({
-    absWorkingDir: ROOT,
-    entryPoints: [join(SOURCES, 'page/main.tsx'), join(SOURCES, 'page/page.css')],
-    bundle: true,
-    minify: true,
-    // The client and the simulator tell errors and classes by their names.
-    keepNames: true,
-    format: 'esm',
-    target: ['chrome123', 'firefox124', 'safari17.5'],
-    conditions: ['@tskeeper/source'],
-    inject: [PLATFORM],
-    plugins: [NODE_MODULES],
-    jsx: 'automatic',
-    jsxImportSource: 'preact',
-    legalComments: 'none',
-    logLevel: 'error',
-    metafile: true,
-    outdir: 'page',
-    write: false,
-  })
-  const [script = '', style = ''] = ['.js', '.css'].map((end) => outputFiles.find(({ path }) => path.endsWith(end))?.text)
+  const inject = Object.fromEntries(GLOBALS.map((name): [string, [string, string]] => [name, [PLATFORM, name]]))
+  const options = { plugins: [NODE_MODULES], transform: { inject } }
+  // The client and the simulator tell errors and classes by their names.
+  const { code: script, moduleIds } = await bundleScript(join(SOURCES, 'page/main.tsx'), options, { keepNames: true })
+  const style = bundleStyle(join(SOURCES, 'page/page.css'))
   if (/<!--|<\/script/i.test(script)) throw new Error('the script contains text that would end its element')
   const sourceOf = (text: string): string => `'sha256-${createHash('sha256').update(text).digest('base64')}'`
   const policy = `default-src 'none'; script-src ${sourceOf(script)}; style-src ${sourceOf(style)}; img-src data:; base-uri 'none'; form-action 'none'`
@@ -63,7 +47,7 @@ export async function playgroundPage(manualUrl?: string): Promise<string> {
 <body><noscript>This page needs JavaScript.</noscript></body>
 </html>
 <!--
-${licensesOf(Object.keys(metafile.inputs)).replaceAll('--', '- -')}
+${licensesOf(moduleIds.map((id) => relative(ROOT, id).replaceAll('\\', '/'))).replaceAll('--', '- -')}
 -->
 `
 }

@@ -1,1 +1,0 @@
-export function commitDefinition(root?: string, environment?: NodeJS.ProcessEnv): { readonly BUILD_COMMIT: string }

@@ -1,1 +1,0 @@
-export function neededPackages(): Readonly<Record<string, string>>

@@ -1,1 +1,0 @@
-export function resolveExport(specifier: string, condition: string): string
