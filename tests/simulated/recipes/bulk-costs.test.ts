@@ -1,10 +1,10 @@
 // What one call costs when a program makes many at once. Each use runs at two sizes, and the backlog grows with the size.
 
-import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { compileFunction } from 'node:vm'
 import { type Acl, OPEN_ACL, READ_ACL, type ZooKeeper } from '@tskeeper/client'
 import type * as Recipes from '@tskeeper/recipes'
+import { build } from 'rolldown'
 import { expect, test } from 'vitest'
 import { parseAst } from 'vitest/node'
 import { TOP } from '../../support/recipe-table/roles.ts'
@@ -18,12 +18,14 @@ const LATER = { delayMs: 3_600_000 }
 
 /** The calls of arrow functions and the iterations of loops in the recipes. */
 let steps = 0
-const recipes = loadCounted()
+const recipes = await loadCounted()
 
 /** A copy of the recipes that counts `steps`. V8's coverage could count them, but would slow the server and all later tests. */
-function loadCounted(): typeof Recipes {
+async function loadCounted(): Promise<typeof Recipes> {
   const [require, module] = [createRequire(import.meta.url), { exports: {} }]
-  const source = readFileSync(require.resolve('@tskeeper/recipes'), 'utf8')
+  const input = require.resolve('@tskeeper/recipes')
+  const { output } = await build({ input, external: /^@tskeeper\//, tsconfig: false, write: false, output: { format: 'cjs' } })
+  const source = output[0].code
   const characters = source.split('')
   const visit = (node: unknown): void => {
     if (typeof node !== 'object' || node === null) return
@@ -248,6 +250,8 @@ function costsOf(prepare: Use[2], size: number, route: QueueRoute) {
     link.onRequest = () => requests++
     steps = 0
     await all(call)
+    // A held job starts to watch its claim only after a while. Without this wait, only the longer run would count that request.
+    await lab.pass(2000)
     return { requests, bytes: link.byteCount - byteCount, transactions: Number(zk.lastZxid - zxid), steps }
   })
 }
