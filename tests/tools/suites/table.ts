@@ -78,7 +78,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     stage: 2,
     lane: 1,
     name: 'release',
-    packages: 'iproute2',
+    packages: 'iproute2 libgssapi-krb5-2',
     // Other package managers and other ways to install than the README's need more builds, so they run at night.
     command: `npx vitest run --project release --exclude tests/deployment/release/package-managers.test.ts -t '^(?!.*${OTHER_INSTALLS})'`,
   },
@@ -336,9 +336,9 @@ export const NIGHTLY_SUITES: readonly NightlySuite[] = [
   { name: 'Kerberos over time', minutes: 4, packages: KERBEROS, command: 'npx vitest run --project kerberos --reporter verbose' },
   { name: 'image', minutes: 6, packages: 'buildah debootstrap iproute2', command: 'npx vitest run --project image' },
   {
-    name: 'git dependencies',
-    minutes: 7,
-    command: 'TSKEEPER_GIT_DEPENDENCIES=1 npx vitest run --project release package-managers',
+    name: 'package managers',
+    minutes: 2,
+    command: 'npx vitest run --project release package-managers',
   },
   {
     name: 'other installs',

@@ -7,7 +7,7 @@ export const KERBEROS_PACKAGE = '@tskeeper/kerberos'
 export const KERBEROS_MISSING: string =
   `Kerberos needs the package ${KERBEROS_PACKAGE} ${SERVER_VERSION}: install it with npm next to tskeeper, or name ` +
   'its node_modules directory in NODE_PATH. A git address installs the main package instead. In a clone, ' +
-  `"npm ci && npm pack --workspace ${KERBEROS_PACKAGE}" makes the right tarball (see docs/using/install.md)`
+  '"npm run tarball" makes the right tarball (see docs/using/install.md)'
 
 /** Detects a wrong install: `npm install NAME@GIT_URL` installs tskeeper's main package under the Kerberos package's name. */
 export function isKerberosPackage(module: unknown): boolean {

@@ -272,6 +272,6 @@ test('another package under the name of the Kerberos package is reported, with t
   const login = kerberosLoginOf(parseLoginFile(text, 'jaas.conf'), 'Server') as KerberosLogin
   const runtime = { findPackage: () => 'file:///main.js', importPackage: async () => ({ connect() {} }) }
   await expect(KerberosCredentialLoader.open(login, { configFile: null } as never, runtime as never)).rejects.toThrow(
-    /^jaas\.conf:1: .*A git address installs the main package.*npm pack --workspace @tskeeper\/kerberos/,
+    /^jaas\.conf:1: .*A git address installs the main package.*npm run tarball/,
   )
 })
