@@ -127,7 +127,14 @@ class StandaloneServer extends ListeningServer implements RunningServer {
     }
     if (recovery.isSnapshotNeeded) replica.snapshots.writeFirst()
     this.prepareToServe()
-    await endpoints.listen()
+    try {
+      await endpoints.listen()
+    } catch (error) {
+      // A program that embeds the server gets no object that it could stop.
+      this.stopping = this.abort(error as Error)
+      await this.stopping
+      throw error
+    }
     this.startTimers()
     endpoints.startMeasuring()
     replica.startMaintenance()
