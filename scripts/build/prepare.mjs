@@ -21,14 +21,27 @@ function npm(words) {
   execSync(`npm ${words} --no-global`, { cwd: ROOT, stdio: ['ignore', 2, 2], env: environment })
 }
 
-if (!existsSync(join(ROOT, 'node_modules', 'rolldown'))) npm('ci --ignore-scripts --include=dev')
+if (!hasLockedPackages()) npm('ci --ignore-scripts --include=dev')
 // npm calls `prepare` twice in a clone: after the installation of the dependencies, and before it packs.
 const { buildIfStale } = await import('./current.ts')
 buildIfStale()
 if (isGlobal === 'true' && prefix !== undefined) makePlace()
 
+/** False in a new clone, and after a pull that has changed the lock file. */
+function hasLockedPackages() {
+  return Object.entries(readJson('package-lock.json').packages).every(([folder, { version, optional, link }]) => {
+    if (optional === true) return true
+    const manifest = join(folder, 'package.json')
+    return existsSync(join(ROOT, manifest)) && (link === true || readJson(manifest).version === version)
+  })
+}
+
+function readJson(path) {
+  return JSON.parse(readFileSync(join(ROOT, path), 'utf8'))
+}
+
 function makePlace() {
-  const { name } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
+  const { name } = readJson('package.json')
   const place = join(prefix, ...(process.platform === 'win32' ? [] : ['lib']), 'node_modules', name)
   const isLink = lstatSync(place, { throwIfNoEntry: false })?.isSymbolicLink() ?? false
   // A link that a user has made with `npm link` stays, because it does not lead to npm's clone.
