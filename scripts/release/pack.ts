@@ -19,6 +19,7 @@ import { BUILT_ON, SERVER_VERSION } from '@tskeeper/server/internal/tools'
 import { buildIfStale } from '../build/current.ts'
 import { buildSingleFile } from '../build/program.ts'
 import { reachableFrom } from '../manual.ts'
+import { copyPublished } from './copy-published.ts'
 import { packDirectory } from './tar-archive.ts'
 import { packTarballs } from './tarball.ts'
 
@@ -37,11 +38,7 @@ for (const name of readdirSync(RELEASE).sort()) console.log(`release/${name}`)
 function packStandAlone(): void {
   const directory = mkdtempSync(join(tmpdir(), 'tskeeper-release-'))
   try {
-    for (const path of ['bin', 'conf', 'docs', 'LICENSE', ...reachableFrom(ROOT, 'docs/README.md')]) {
-      cpSync(join(ROOT, path), join(directory, path), { recursive: true })
-    }
-    // A checkout may have its own configuration.
-    rmSync(join(directory, 'conf', 'zoo.cfg'), { force: true })
+    copyPublished(ROOT, ['bin', 'conf', 'docs', 'LICENSE', ...reachableFrom(ROOT, 'docs/README.md')], directory)
     cpSync(join(ROOT, 'dist', 'bundle'), join(directory, 'bundle'), { recursive: true })
     writeFileSync(join(directory, 'bundle', 'package.json'), '{ "type": "module" }\n')
     cpSync(join(ROOT, 'THIRD-PARTY-LICENSES.md'), join(directory, 'THIRD-PARTY-LICENSES.md'))

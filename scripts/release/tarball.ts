@@ -11,6 +11,7 @@ import { fileURLToPath } from 'node:url'
 import { readCommandLine } from '@tskeeper/harness/command-line'
 import { OPTIONAL_PACKAGES } from '../build/libraries.ts'
 import { reachableFrom } from '../manual.ts'
+import { copyPublished } from './copy-published.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const RELEASE = join(ROOT, 'release')
@@ -25,8 +26,6 @@ export function packTarballs(): string[] {
   try {
     // The manual links to some sources, too.
     copyPackage(ROOT, join(directory, 'tskeeper'), reachableFrom(ROOT, 'README.md'))
-    // A checkout may have its own configuration.
-    rmSync(join(directory, 'tskeeper/conf/zoo.cfg'), { force: true })
     const optional = Object.keys(OPTIONAL_PACKAGES)
     for (const name of optional) copyPackage(join(ROOT, 'packages', name), join(directory, name))
 
@@ -45,9 +44,7 @@ export function packTarballs(): string[] {
 function copyPackage(source: string, target: string, morePaths: readonly string[] = []): void {
   const text = readFileSync(join(source, 'package.json'), 'utf8')
   const manifest = JSON.parse(text, (key, value: unknown) => (key === SOURCE_CONDITION ? undefined : value))
-  for (const path of [...manifest.files, 'LICENSE', 'README.md', ...morePaths]) {
-    cpSync(join(source, path), join(target, path), { recursive: true })
-  }
+  copyPublished(source, [...manifest.files, 'LICENSE', 'README.md', ...morePaths], target)
   for (const field of CHECKOUT_FIELDS) delete manifest[field]
   writeFileSync(join(target, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`)
 }
