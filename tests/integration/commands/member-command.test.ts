@@ -253,7 +253,7 @@ test('a new member keeps the flags in the script next to the file, or the comman
 test('a new member with a wrong password names it, and is not advised to go on alone', { timeout: 60_000 }, async () => {
   const { run, json, address, path, read, launch, start } = await setUp(1)
   await start()
-  writeFileSync(path('wrong.cfg'), read('server-1/zoo.cfg').replace(/^(quorum\.auth\.password=).*/m, '$1other'))
+  writeFileSync(path('wrong.cfg'), read('server-1/zoo.cfg').replace(/^(quorum\.auth\.password=).*/m, '$1another-long-password'))
   const add = `member add 2 ${address(2)} --config wrong.cfg`
   await json(`${add} --no-wait`)
   await launch('member-2', 2)

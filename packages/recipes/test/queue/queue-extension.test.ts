@@ -222,12 +222,10 @@ leaderTest(
   'behind a member with the extension, a leader without it is passed by the fallback, and asked again after a minute',
   async () => {
     let isOldLeader = true
-    const rewriter = QueueRewriter.prototype as unknown as {
-      rewriteFor: (marker: unknown, parts: unknown, changes: unknown) => unknown
-    }
-    const { rewriteFor } = rewriter
-    using _ = vi.spyOn(rewriter, 'rewriteFor').mockImplementation(function (this: unknown, marker, parts, changes) {
-      return isOldLeader ? parts : rewriteFor.call(this, marker, parts, changes)
+    const rewriter = QueueRewriter.prototype as unknown as { replaceFor: (...args: unknown[]) => void }
+    const { replaceFor } = rewriter
+    using _ = vi.spyOn(rewriter, 'replaceFor').mockImplementation(function (this: unknown, ...args) {
+      if (!isOldLeader) replaceFor.apply(this, args)
     })
     await using ensemble = await startEnsemble(3, { properties: { maxSessionTimeout: 600_000 } })
     await using producer = await connect(ensemble.followers()[0]?.connectString ?? '')

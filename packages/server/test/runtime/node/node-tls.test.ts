@@ -416,7 +416,7 @@ test('the configured versions and cipher suites are enforced, and an unknown sui
   open.push(socket)
   await new Promise((resolve) => socket.once('secureConnect', resolve))
   expect([socket.getProtocol(), socket.getCipher().standardName]).toEqual(['TLSv1.2', ciphersuites])
-  const unknown = options('server', { 'ssl.ciphersuites': 'TLS_NULL_WITH_NOTHING' })
+  const unknown = options('server', { 'ssl.ciphersuites': `${ciphersuites},TLS_NULL_WITH_NOTHING` })
   expect(() => new NodeSecureNetwork(unknown, gate)).toThrow('there is no cipher suite NULL-NOTHING')
 })
 
