@@ -53,9 +53,9 @@ const UNIT = ['packages/*/test/**/*.test.ts', 'tests/unit/**/*.test.ts']
 /** These compute for seconds without a pause, which would starve the real servers of other tests. */
 const SIMULATIONS = [
   '{packages/simulator/test,tests/simulated}/**/*.test.ts',
-  'packages/client/test/**/{delete-tree,hostile-server,types}.test.ts',
-  'packages/core/test/**/{backup,memory-compaction,fuzzy-snapshot,long-transaction,session-end}.test.ts',
-  'packages/server/test/**/{changed-directory,container-reaper,corrupt-files,history-monitor,incremental-*,long-*,local-history,request-memory,write-budget}.test.ts',
+  'packages/client/test/**/{delete-tree,hostile-server,session-loss-detector,types}.test.ts',
+  'packages/core/test/**/{backup,memory-compaction,fuzzy-snapshot,long-transaction,session-end,write-outcomes}.test.ts',
+  'packages/server/test/**/{changed-directory,container-reaper,corrupt-files,history-monitor,incremental-*,long-*,local-history,request-memory,slow-readers,write-budget}.test.ts',
   'packages/storage/test/log/txn-log-crash.test.ts',
   'tests/integration/protocol/parser-fuzz.test.ts',
 ]
@@ -65,7 +65,7 @@ const LESSONS = ['packages/playground/test/**/*.test.ts']
 const INTEGRATION = [
   '{examples,tests/integration}/**/*.test.ts',
   'packages/{bench,recipes,testing}/test/**/*.test.ts',
-  'packages/cli/test/{backup/verify,pod/*,tools/digest}.test.ts',
+  'packages/cli/test/{backup/verify,init/former-ensemble,pod/*,tools/digest}.test.ts',
   'packages/server/test/{connections/threads,runtime/node,security/tls}/*.test.ts',
   'packages/storage/test/disk/node-file-lock.test.ts',
   'tests/unit/{command-docs,commands,suite-parts,suite-shell,test-scripts}.test.ts',
@@ -91,9 +91,9 @@ const QUICK: Readonly<Record<string, string[]>> = {
     'tests/simulated/server/{failover,session-end}.test.ts',
   ],
   integration: [
+    'packages/bench/test/load/load-options.test.ts',
     'packages/recipes/test/{every-recipe,lock/lock}.test.ts',
     'packages/testing/test/start-server.test.ts',
-    'tests/integration/ensemble/ensemble.test.ts',
     'tests/integration/protocol/{durability,system-calls,released-data,ordering,sessions,watches,multi}.test.ts',
     'tests/integration/security/access-matrix.test.ts',
     'tests/integration/client/both-servers/operations.test.ts',

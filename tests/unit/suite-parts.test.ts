@@ -34,7 +34,7 @@ test.each([
   ['compatibility', ['tests/compat/run.ts']],
 ])("the shards of '%s' list all of its cases", (name, program) => {
   const list = (words: string) => runNode(...program, '--list', ...words.split(' ')).split('\n')
-  const parts = commandsOf(name).map((command) => command.replace(/.* -- /, '').replace('"$TSKEEPER_SEED"', '5'))
+  const parts = commandsOf(name).map((command) => command.slice(command.search(/--\w/)).replace('"$TSKEEPER_SEED"', '5'))
   const whole = list(parts[0]?.replace(/ --shard \S+/, '') ?? '')
   const lists = parts.map(list)
   // A cell of the matrix can occur with two seeds.
