@@ -66,8 +66,8 @@ test.each(STEPS)('%s', async (_name, act) => {
 })
 
 // Asynchronous, because the client's session must stay alive meanwhile.
-test.each(['cli', 'server'])('the published package %s contains the page', async (name) => {
-  const words = ['pack', '--dry-run', '--json', '--ignore-scripts', '-w', `@tskeeper/${name}`]
+test('the package contains the page, for the command and for an embedded server', async () => {
+  const words = ['pack', '--dry-run', '--json', '--ignore-scripts']
   const { stdout } = await promisify(execFile)('npm', words, { cwd: REPOSITORY })
-  expect(stdout).toContain('console-page/index.html')
+  for (const folder of ['bundle', 'lib', 'commonjs']) expect(stdout).toContain(`dist/${folder}/console-page/index.html`)
 })
