@@ -10,6 +10,7 @@
 
 import { Op } from '@tskeeper/protocol/server'
 import { ActionQueue, REQUEST_BUDGET_FACTOR, type Scheduler, TaskPriority } from '../runtime/scheduler.ts'
+import { HEADER_BYTES, type RequestCursor } from './listener/request-cursor.ts'
 import { PauseReason, type SocketPauseState } from './listener/socket-pause-state.ts'
 
 /** For the time budget, every 2^8 bytes of a request count as one additional quick request. */
@@ -18,6 +19,8 @@ const BYTES_SHIFT = 8
 const FULL_CHUNK_BYTES = 16_000
 /** Reading a chunk of input costs as much as this many quick requests (see `isQuick`), because of its system calls. */
 const CHUNK_WORK = 4
+/** The header, the path's length and the watch flag. */
+const EXISTS_BYTES_WITHOUT_PATH = HEADER_BYTES + 4 + 1
 
 export class RequestTimeBudget {
   private readonly scheduler: Scheduler
@@ -104,8 +107,8 @@ export class RequestTimeBudget {
     }
   }
 
-  handled(op: number, frameLength: number): void {
-    this.work += isQuick(op) ? 1 + (frameLength >>> BYTES_SHIFT) : this.requestsPerClockRead
+  handled(request: RequestCursor): void {
+    this.work += isQuick(request) ? 1 + (request.frameLength >>> BYTES_SHIFT) : this.requestsPerClockRead
   }
 
   /** Call after a write to the socket, which counts as a slow request. */
@@ -135,10 +138,15 @@ export class RequestTimeBudget {
   }
 }
 
-/**
- * Whether the operation is quick: its cost depends on the length of request and reply, not on the size of the tree. `exists` is not,
- * because it also carries the reads of queues.
- */
-function isQuick(op: number): boolean {
+/** Whether the request is quick: its cost depends on the length of request and reply, not on the size of the tree. */
+function isQuick(request: RequestCursor): boolean {
+  const { op } = request
+  if (op === Op.exists) return isPlainExists(request)
   return op === Op.getData || op === Op.setData || op === Op.create || op === Op.create2 || op === Op.delete
+}
+
+/** A plain `exists` ends with its path and its watch flag. A longer one may carry the read of a queue. */
+function isPlainExists({ frameLength, frameStart, record }: RequestCursor): boolean {
+  const pathLength = frameLength - EXISTS_BYTES_WITHOUT_PATH
+  return pathLength >= 0 && record.view.getInt32(frameStart + HEADER_BYTES) === pathLength
 }

@@ -256,7 +256,7 @@ export class RequestReader {
       count++
       request.moveTo(bytes, view, frameStart, at)
       router.handle(connection, request)
-      timeBudget.handled(request.op, length)
+      timeBudget.handled(request)
     }
     this.countHandled(connection, count, at - start)
     return at
@@ -357,7 +357,7 @@ export class RequestReader {
       }
       queue.takeFrame(deferredRead)
       this.router.answerDeferred(connection, deferredRead)
-      timeBudget.handled(deferredRead.op, deferredRead.frameLength)
+      timeBudget.handled(deferredRead)
       queue.dropFrame()
       // Check again now: a local session's closeSession could not close the connection while its own frame was still queued.
       if (connection.isClosedByClient) this.endIfDone(connection)

@@ -244,7 +244,7 @@ export class IoConnection implements ConnectionHandler {
     }
     this.recordActivity()
     this.reads.add(request, 4 + request.frameLength, reads.lastReplyBytes, reads.lastZxid)
-    timeBudget.handled(request.op, request.frameLength)
+    timeBudget.handled(request)
     if (out.position > GATHERED_BYTES_MAX) {
       this.output.flush()
       timeBudget.flushed()
