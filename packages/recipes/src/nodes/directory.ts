@@ -11,13 +11,8 @@ import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
 import { untilPinned } from '@tskeeper/client/internal/calls/pin-refusals'
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { loggerOf, warnOfIncident } from '@tskeeper/client/internal/warning-logger'
+import { PIN_NAME } from '@tskeeper/protocol'
 import { retryAcrossSessions } from '../session/retry.ts'
-
-/**
- * The name of the pin: a persistent child that keeps servers from deleting a container that holds a value. The client leaves it
- * out of lists, and deletes it with its parent.
- */
-export const CONTAINER_PIN_NAME = '_tskeeper_pin'
 
 /** Joins a node's path and a child's name. */
 export function childPath(directory: string, name: string): string {
@@ -92,7 +87,7 @@ export async function createInDirectory<T>(
  * child. Deleting the path directly could remove a persistent node that another client has created.
  */
 export async function makeContainerCollectable(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<void> {
-  const child = childPath(path, CONTAINER_PIN_NAME)
+  const child = childPath(path, PIN_NAME)
   try {
     // The version check fails the transaction if data was written to the container, which must then stay.
     await expectingErrors(() =>
@@ -182,7 +177,7 @@ export async function pinContainer(
   acl: readonly Acl[],
   create = (pin: string): Promise<unknown> => retryAcrossSessions(zk, null, () => createPersistentDirectory(zk, pin, acl)),
 ): Promise<void> {
-  const pin = childPath(path, CONTAINER_PIN_NAME)
+  const pin = childPath(path, PIN_NAME)
   await untilPinned(create(pin), () => retryAcrossSessions(zk, null, () => zk.exists(pin)))
 }
 

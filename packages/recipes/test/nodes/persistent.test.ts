@@ -1,5 +1,6 @@
 import { OPEN_ACL, Perm, type ZooKeeper } from '@tskeeper/client'
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
+import { PIN_NAME } from '@tskeeper/protocol'
 import { expect, test, vi } from 'vitest'
 import {
   AtomicCounter,
@@ -14,7 +15,7 @@ import {
   textCodec,
   UniqueIds,
 } from '../../src/index.ts'
-import { CONTAINER_PIN_NAME, createInDirectory } from '../../src/nodes/directory.ts'
+import { createInDirectory } from '../../src/nodes/directory.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
 const EAGER_CLEANUP = { 'znode.container.checkIntervalMs': 20 }
@@ -80,7 +81,7 @@ test('a container is pinned if the read before its first write is sent again and
   world.proxy.cut()
   world.proxy.swallowsReplies = false
   expect(await publishing).toBe(1)
-  expect(await zk.children('/value', WITH_PIN)).toContain(CONTAINER_PIN_NAME)
+  expect(await zk.children('/value', WITH_PIN)).toContain(PIN_NAME)
 })
 
 test('a value written to a new container before its first child is not deleted with the container', async () => {
@@ -90,7 +91,7 @@ test('a value written to a new container before its first child is not deleted w
     if ((await zk.exists('/value')) !== null) await new Configuration(zk, '/value', textCodec).publish('kept')
     await zk.create('/value/child')
   })
-  await until(async () => (await zk.children('/value', WITH_PIN)).includes(CONTAINER_PIN_NAME))
+  await until(async () => (await zk.children('/value', WITH_PIN)).includes(PIN_NAME))
   await zk.delete('/value/child')
   await untilCleanedUp(zk)
   expect((await zk.get('/value')).text()).toBe('kept')
@@ -129,7 +130,7 @@ function pinned(zk: ZooKeeper, path: string): Promise<number> {
 test('a transaction deletes a pinned node while an earlier one writes to another of its paths', async () => {
   await using world = await World.start()
   const zk = await world.client()
-  for (const path of ['/log', '/plain', '/pinned', `/pinned/${CONTAINER_PIN_NAME}`]) await zk.create(path)
+  for (const path of ['/log', '/plain', '/pinned', `/pinned/${PIN_NAME}`]) await zk.create(path)
   await Promise.all(['/plain', '/pinned'].map((path) => zk.transaction().set('/log', path).delete(path).commit()))
   expect(await zk.exists('/pinned')).toBeNull()
 })
@@ -145,7 +146,7 @@ test('no list or watch of the client shows the pin', async () => {
   await new Configuration(zk, '/tenants', textCodec).publish('1')
   await zk.create('/tenants/last')
   const tenants = ['acme', 'last']
-  expect((await zk.children('/tenants', WITH_PIN)).sort()).toEqual([CONTAINER_PIN_NAME, ...tenants])
+  expect((await zk.children('/tenants', WITH_PIN)).sort()).toEqual([PIN_NAME, ...tenants])
   expect((await zk.children('/tenants')).sort()).toEqual(tenants)
   expect((await zk.childrenWithStat('/tenants')).children.sort()).toEqual(tenants)
   expect(await zk.multiRead([{ type: 'children', path: '/tenants' }])).toMatchObject([{ children: { length: 2 } }])
@@ -165,7 +166,7 @@ test('delete removes the pin with its node, and leaves it if the node stays', as
   await expect(zk.delete('/app/job')).rejects.toMatchObject({ code: 'NOT_EMPTY', path: '/app/job', name: 'ZooKeeperError' })
   await zk.delete('/app/job/child')
   await expect(zk.delete('/app/job', { version: version + 1 })).rejects.toMatchObject({ code: 'BAD_VERSION' })
-  expect(await zk.children('/app/job', WITH_PIN)).toEqual([CONTAINER_PIN_NAME])
+  expect(await zk.children('/app/job', WITH_PIN)).toEqual([PIN_NAME])
   await zk.at('/app').delete('/job', { version })
   expect(await zk.exists('/app/job')).toBe(null)
   await pinned(zk, '/tree/job')
@@ -197,14 +198,13 @@ test('a transaction deletes pins with their nodes, and reports only its own step
   const zk = await world.client()
   for (const path of ['/a', '/b', '/c']) await pinned(zk, path)
   await zk.create('/plain')
-  const deletions = () =>
-    zk.transaction().delete('/a').delete(`/b/${CONTAINER_PIN_NAME}`).delete('/b').delete('/plain').delete('/c')
+  const deletions = () => zk.transaction().delete('/a').delete(`/b/${PIN_NAME}`).delete('/b').delete('/plain').delete('/c')
   await expect(deletions().check('/missing', 0).create('/done').commit()).rejects.toMatchObject({
     code: 'NO_NODE',
     path: '/missing',
     failedIndex: 5,
   })
-  expect(await zk.children('/a', WITH_PIN)).toEqual([CONTAINER_PIN_NAME])
+  expect(await zk.children('/a', WITH_PIN)).toEqual([PIN_NAME])
   const results = await deletions().create('/done').commit()
   expect(results.map(({ type }) => type)).toEqual(['delete', 'delete', 'delete', 'delete', 'delete', 'create'])
   expect((await zk.children('/')).filter((name) => name !== 'zookeeper')).toEqual(['done'])
@@ -258,7 +258,7 @@ test.each(Object.entries(USES))('%s pins a container that has data, but does not
   await zk.create('/a/node', '', { mode: 'container' })
   await zk.set('/a/node', '5')
   await use(zk.at('/a'))
-  expect(await zk.children('/a/node', WITH_PIN)).toEqual([CONTAINER_PIN_NAME])
+  expect(await zk.children('/a/node', WITH_PIN)).toEqual([PIN_NAME])
   await zk.create('/b/node/child', '', { withParents: true })
   if (use === USES['Configuration with a version']) await zk.set('/b/node', '5')
   await use(zk.at('/b'))
@@ -277,7 +277,7 @@ test("a configuration checks its node's type once, and again only if the node wa
   await zk.delete('/node')
   await zk.create('/node', '', { mode: 'container' })
   await configuration.publish('three')
-  expect(await zk.children('/node', WITH_PIN)).toEqual([CONTAINER_PIN_NAME])
+  expect(await zk.children('/node', WITH_PIN)).toEqual([PIN_NAME])
 })
 
 test('recipes guess the type if the server cannot tell it', async () => {
@@ -288,7 +288,7 @@ test('recipes guess the type if the server cannot tell it', async () => {
   await new Lock(zk, '/b/lock').withLock(() => new AtomicCounter(zk, '/b').increment())
   await new Lock(zk, '/c/lock').withLock(() => new Barrier(zk, '/c').shut())
   await new Lock(zk, '/d/lock').withLock(() => new UniqueIds(zk, '/d').nextName('n-'))
-  for (const path of ['/a', '/b', '/c', '/d']) expect(await zk.children(path, WITH_PIN)).toContain(CONTAINER_PIN_NAME)
+  for (const path of ['/a', '/b', '/c', '/d']) expect(await zk.children(path, WITH_PIN)).toContain(PIN_NAME)
 })
 
 test("nextNumber does not change its node's data", async () => {

@@ -51,7 +51,8 @@ export class Acknowledgements {
 
   #send(): void {
     if (this.#open === null) return
-    const [hooks, { paths, repeats, withdraw, resolve, reject }] = [hooksOf(this.#zk), this.#open]
+    const hooks = hooksOf(this.#zk)
+    const { paths, repeats, withdraw, resolve, reject } = this.#open
     const path = paths[0] ?? ''
     this.#open = null
     withdraw()

@@ -146,7 +146,8 @@ export class EntryClaimer {
 
   /** Adds a slot for each claim that the leader has made. Rejects only if it has made none. */
   async #askLeader(terms: queues.WorkerTerms, look: (mark: string) => Promise<readonly HeldJob[]>, slots: Slot[]): Promise<void> {
-    const [zk, hooks] = [this.#zk, hooksOf(this.#zk)]
+    const zk = this.#zk
+    const hooks = hooksOf(zk)
     const [mark, { sessionId }] = [makeUuid(zk.runtime.random), zk]
     const [claiming, looking] = await Promise.allSettled([
       hooks.claimJobs(this.#entries, { terms, text: layouts.claimText(mark, hooks.name) }, this.#queue.acl),
