@@ -1,4 +1,5 @@
-// Each project is one suite. Without `--project`, Vitest runs the groups of `npm run test:all`. docs/internals/checks.md describes the others.
+// Each project is one suite. Without `--project`, Vitest runs the groups of `npm run test:all`. docs/internals/checks.md describes the
+// others.
 
 import { availableParallelism } from 'node:os'
 import { defaultExclude, defineConfig, type TestProjectInlineConfiguration, type TestUserConfig } from 'vitest/config'

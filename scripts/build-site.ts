@@ -124,7 +124,8 @@ async function writePages(): Promise<void> {
 }
 
 function installGenerator(): void {
-  const [wanted, installed] = [join(GENERATOR, 'package-lock.json'), join(GENERATOR, 'node_modules', 'installed-lock.json')]
+  const wanted = join(GENERATOR, 'package-lock.json')
+  const installed = join(GENERATOR, 'node_modules', 'installed-lock.json')
   if (existsSync(installed) && readFileSync(installed).equals(readFileSync(wanted))) return
   // Through a shell, because npm is a batch file on Windows.
   execSync('npm ci --ignore-scripts --include=dev', { cwd: GENERATOR, stdio: 'inherit' })

@@ -65,7 +65,8 @@ function recipePages(entries: readonly Entry[]): [string, string][] {
   const taskOf = ({ folder }: Entry): unknown => TASKS.find(([, , folders]) => folders.includes(folder)) ?? TASKS.at(-1)
   const rows: string[] = []
   const pages = TASKS.map((task): [string, string] => {
-    const [path, title] = [`recipes/${task[0]}.md`, task[1]]
+    const path = `recipes/${task[0]}.md`
+    const title = task[1]
     const own = entries.filter((entry) => taskOf(entry) === task)
     // The ids keep links to `recipes.md#lock` working.
     const links = own

@@ -74,7 +74,8 @@ async function commandBlocks(name: string, usage: string, purpose: string): Prom
 async function helpOf(name: string): Promise<CommandSyntax | string> {
   // The server writes directly to the file descriptor.
   if (name === 'serve') return execFileSync(process.execPath, [PROGRAM, 'serve', '--help'], { encoding: 'utf8' })
-  let [text, declared] = ['', null as CommandSyntax | null]
+  let text = ''
+  let declared = null as CommandSyntax | null
   const print = (more: string): void => void (text += more)
   const reader: SyntaxCapturingEnvironment = {
     variables: {},

@@ -127,7 +127,9 @@ async function useRecipes(zk: ZooKeeper): Promise<void> {
 
   const queue = new FifoQueue(zk, '/mails')
   for (const text of ['failed', 'retried', 'released', 'new']) await queue.put(text)
-  const [failed, retried, released] = [await queue.take(), await queue.take(), await queue.take()]
+  const failed = await queue.take()
+  const retried = await queue.take()
+  const released = await queue.take()
   await failed.fail()
   await retried.retry({ delayMs: 0 })
   await released.release()
@@ -368,7 +370,8 @@ async function backUpAcrossLoss(): Promise<void> {
 
 /** Restores a backup with an open session into a new ensemble of one, which skips epochs. The session's node holds its password. */
 async function restoreIntoNewEnsemble(): Promise<void> {
-  const [[lost, runOnLost], [next, runOnNext]] = [await startWithAdmin(), await startWithAdmin(true)]
+  const [lost, runOnLost] = await startWithAdmin()
+  const [next, runOnNext] = await startWithAdmin(true)
   const client = await RawClient.connect('127.0.0.1', lost.port, { timeoutMs: 40_000 })
   await client.create('/held', client.password, RawCreateMode.ephemeral)
   client.destroy()

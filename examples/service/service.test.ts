@@ -73,7 +73,8 @@ test("instances share the inboxes, keep the operator's settings, and take over f
 
 test("the first instance limits the rate of mails, and later ones keep the operator's rate", async () => {
   const { operator, start } = await startSite()
-  const [mails, rate] = [new FifoQueue(operator, '/mailer/mails'), { count: 7, windowMs: 60_000 }]
+  const mails = new FifoQueue(operator, '/mailer/mails')
+  const rate = { count: 7, windowMs: 60_000 }
   await eventually(start(8001).problems).toEqual([])
   expect((await mails.limits()).rate).toEqual({ count: 100, windowMs: 1_000 })
   await mails.setLimits({ rate })
@@ -83,7 +84,8 @@ test("the first instance limits the rate of mails, and later ones keep the opera
 
 test('a mail that is sent again after an expired session is archived once', async () => {
   const { server, operator, start, order, archived } = await startSite()
-  const [mails, sent] = [new FifoQueue(operator, '/mailer/mails'), new FifoQueue(operator, '/mailer/sent')]
+  const mails = new FifoQueue(operator, '/mailer/mails')
+  const sent = new FifoQueue(operator, '/mailer/sent')
   const send = vi.fn<Work['send']>().mockImplementationOnce(async (_mail, _settings, { path }) => {
     const claim = await operator.get(path.replace('/entries/', '/taken/'))
     await server.expireSession(claim.stat.ephemeralOwner)

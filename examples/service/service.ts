@@ -128,7 +128,8 @@ export class Service {
   }
 
   #startParts(signal: AbortSignal): Promise<void>[] {
-    const [zk, mails] = [this.#zk, this.#mails]
+    const zk = this.#zk
+    const mails = this.#mails
     const { plan, archive, readInbox } = this.#work
     const { inboxes, logger } = this.#options
     const lead = async (term: AbortSignal): Promise<void> => {

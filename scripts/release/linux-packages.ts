@@ -19,7 +19,8 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const { homepage = '' } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { readonly homepage?: string }
 
 const folder = mkdtempSync(join(tmpdir(), 'tskeeper-packages-'))
-const [program, samples] = [join(folder, 'program'), join(folder, 'samples')]
+const program = join(folder, 'program')
+const samples = join(folder, 'samples')
 try {
   const archive = join(ROOT, 'release', `tskeeper-${SERVER_VERSION}.tar.gz`)
   mkdirSync(program)

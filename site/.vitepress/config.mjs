@@ -26,7 +26,8 @@ function markRecords({ tokens }) {
     const end = tokens.findIndex(({ type }, index) => index > start && type === 'table_close')
     const cellsOf = (type) =>
       tokens.slice(start, end).flatMap((cell, at) => (cell.type === type ? { cell, text: tokens[start + at + 1].content } : []))
-    const [headings, cells] = [cellsOf('th_open'), cellsOf('td_open')]
+    const headings = cellsOf('th_open')
+    const cells = cellsOf('td_open')
     const isRecords = headings.length >= 5 && cells.some(({ text }) => text.length > 100)
     const texts = [...headings, ...cells].map(({ text }) => text.replaceAll(/\]\([^)]*\)|[`*[]/g, ''))
     if (!isRecords && fitsPhone(headings.length, texts)) continue

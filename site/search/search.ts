@@ -144,7 +144,8 @@ export default class ManualSearch {
   private score(concept: Concept, importance: number): { rarity: number; scores: number[] } {
     let frequency = 0
     const scores = this.entries.map((entry) => {
-      let [best, presence] = [0, 0]
+      let best = 0
+      let presence = 0
       for (const [phrase, weight] of concept) {
         const score = this.scorePhrase(entry, ` ${phrase} `)
         best = Math.max(best, weight * score)
@@ -186,7 +187,8 @@ function isTypo(typed: string, word: string): boolean {
   if (typed.length < 5 || Math.abs(typed.length - word.length) > 1) return false
   let at = 0
   while (at < typed.length && typed[at] === word[at]) at++
-  const [a, b] = [typed.slice(at), word.slice(at)]
+  const a = typed.slice(at)
+  const b = word.slice(at)
   return a.slice(1) === b.slice(1) || a.slice(1) === b || a === b.slice(1) || `${a[1]}${a[0]}${a.slice(2)}` === b
 }
 

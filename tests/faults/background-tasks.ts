@@ -168,7 +168,8 @@ class Jobs {
     await launchInTurn(ensemble)
     await this.#connect()
     for (const client of this.#clients) {
-      const [value, list] = [await client.getText('/value'), await client.getText('/zookeeper/config')]
+      const value = await client.getText('/value')
+      const list = await client.getText('/zookeeper/config')
       expect(value === this.#lastValue, `after a restart, /value is "${value}" instead of "${this.#lastValue}"`)
       expect(list?.includes('server.4') === members?.includes('server.4'), `a restart has changed\n${members}\nto\n${list}`)
     }

@@ -118,7 +118,8 @@ function traceWrite(context: FaultContext): Promise<string> {
     const isWhole = (trace: readonly string[] = []): boolean => trace.includes('ACK') && trace.includes('COMMIT')
     await until(() => isWhole(traces.get(near)) && isWhole(traces.get(far)), 'both acknowledge and receive the commit', 5000)
     links.tap = null
-    const [mine = [], other = []] = [traces.get(near), traces.get(far)]
+    const mine = traces.get(near) ?? []
+    const other = traces.get(far) ?? []
     const said = `near: ${mine.join(' ')}; far: ${other.join(' ')}`
     // A follower's own acknowledgement may come after the commit if the other follower was faster.
     const inOrder = mine.filter((name) => name !== 'ACK').join(' ')
@@ -195,7 +196,8 @@ async function timedElections(context: FaultContext): Promise<string> {
     replacedMs.push(performance.now() - killedMs)
     for (const id of ensemble.runningIds) await ensemble.kill(id)
   }
-  const [start, replaced] = [Math.min(...startsMs), Math.min(...replacedMs)]
+  const start = Math.min(...startsMs)
+  const replaced = Math.min(...replacedMs)
   const text = `started ${rounded(startsMs)} ms, elected ${rounded(electedMs)} ms, replaced ${rounded(replacedMs)} ms`
   // Java alone needs most of a second to start.
   const startLimitMs = context.target === 'ours' ? ELECTION_LIMIT_MS : ELECTION_LIMIT_MS * 5

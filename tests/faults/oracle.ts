@@ -271,7 +271,8 @@ function compareRead(model: TreeModel, { request, error, body }: RecordedRead): 
       return compareStat(readStat(reader), model.stat(request.path))
     }
     case 'getAllChildrenNumber': {
-      const [shown, expected] = [reader.readInt(), model.descendants(request.path).length]
+      const shown = reader.readInt()
+      const expected = model.descendants(request.path).length
       return shown === expected ? null : `${shown} instead of ${expected}`
     }
     case 'multiRead':

@@ -62,7 +62,8 @@ const scenarios: Readonly<Record<string, Scenario>> = {
   },
 
   'Files were replaced under a running server': async (lab, [goBack = '']) => {
-    const [live, copy] = [lab.path(1, '/var/lib/tskeeper/version-2'), lab.path(1, '/var/lib/tskeeper/copy')]
+    const live = lab.path(1, '/var/lib/tskeeper/version-2')
+    const copy = lab.path(1, '/var/lib/tskeeper/copy')
     lab.writeAlone(1, 'zoo.cfg', { 'admin.enableServer': 'true' })
     await lab.run('# zk1\nzkServer.sh start')
     await lab.whenServing([1])

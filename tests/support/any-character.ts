@@ -1,6 +1,7 @@
 import * as fc from 'fast-check'
 
-const [FIRST_SURROGATE, SURROGATE_COUNT] = [0xd800, 0x800]
+const FIRST_SURROGATE = 0xd800
+const SURROGATE_COUNT = 0x800
 
 /** Any Unicode scalar value, as the `unit` of `fc.string`. The built-in unit `binary` first takes seconds to index all of them. */
 export const anyCharacter: fc.Arbitrary<string> = fc

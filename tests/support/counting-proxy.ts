@@ -8,7 +8,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { frameSplitter } from './raw-connection.ts'
 import { type ProxyLink, TcpProxy } from './tcp-proxy.ts'
 
-const [EVENT_XID, PING_XID] = [-1, -2]
+const EVENT_XID = -1
+const PING_XID = -2
 /** After this many turns of the event loop without a frame, the clients wait for a reply. */
 const QUIET_TURNS = 10
 

@@ -12,7 +12,8 @@ export function certifiedHostOf(id: number): string {
 /** Writes the stores of one member into `directory`, and returns its settings. */
 export function writeMemberStores(directory: string, id: number): Record<string, string> {
   const pems = JSON.parse(readFileSync(FILE, 'utf8')) as Record<string, string>
-  const [keyStore, trustStore] = [join(directory, `key-${id}.pem`), join(directory, `trust-${id}.pem`)]
+  const keyStore = join(directory, `key-${id}.pem`)
+  const trustStore = join(directory, `trust-${id}.pem`)
   writeFileSync(keyStore, pems[`zk${id}`] ?? '')
   // The certificates are self-signed.
   writeFileSync(trustStore, [1, 2, 3, 4].map((each) => pems[`zk${each}`]?.replace(/^.*(?=-----BEGIN CERTIFICATE)/s, '')).join(''))

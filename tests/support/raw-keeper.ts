@@ -154,7 +154,9 @@ export class RawKeeper {
     })
     const readParts = (body: ByteReader): KeeperResult[] => {
       const results = parts.map(({ read }) => {
-        const [type, , code] = [body.readInt(), body.readBoolean(), body.readInt()]
+        const type = body.readInt()
+        body.readBoolean() // done
+        const code = body.readInt()
         if (type === -1 && body.readInt() !== code) throw new Error('the two codes of a failed part differ')
         return { type, code, ...(type !== -1 && code === 0 && read?.(body)) }
       })

@@ -228,7 +228,8 @@ export class WatchedFiles implements Disposable {
   }
 
   private isDurable(name: string): boolean {
-    const [now, durable] = [this.contentOf(name), this.durable.get(this.inodeOf(name))]
+    const now = this.contentOf(name)
+    const durable = this.durable.get(this.inodeOf(name))
     if (now instanceof Uint8Array) return durable instanceof Uint8Array ? now.equals(durable) : now.length === 0
     if (durable === undefined || durable instanceof Uint8Array) return now.size === 0
     return now.size === durable.size && [...now].every(([entry, inode]) => durable.get(entry) === inode)

@@ -7,7 +7,8 @@ import { copyPublished } from '../../scripts/release/copy-published.ts'
 
 test("a release gets the tracked files and the build, but none of the user's own files", () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'tskeeper-published-'))
-  const [source, target] = [join(folder.path, 'source'), join(folder.path, 'target')]
+  const source = join(folder.path, 'source')
+  const target = join(folder.path, 'target')
   for (const path of ['conf/sample.cfg', 'conf/jaas.conf', 'conf/zoo.cfg', 'conf/keys/my key.pem', 'dist/lib/client.js']) {
     mkdirSync(dirname(join(source, path)), { recursive: true })
     writeFileSync(join(source, path), '')

@@ -15,7 +15,9 @@ function filesOf(script: string, ...more: string[]): string[] {
 }
 
 test('npm test and test:slow together run each file of test:all once, and npm test covers the same packages', () => {
-  const [quick, slow, all] = [filesOf('test'), filesOf('test:slow'), filesOf('test:all')]
+  const quick = filesOf('test')
+  const slow = filesOf('test:slow')
+  const all = filesOf('test:all')
   const packagesOf = (files: string[]) => new Set(files.join().match(/packages\/\w+/g))
   expect([...quick, ...slow].sort()).toEqual(all)
   expect(slow).toContainEqual(expect.stringContaining('parser-fuzz'))

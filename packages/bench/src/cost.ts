@@ -1,4 +1,7 @@
-/** `npm run bench -- cost`: compares the processor time that two builds or configurations take for an operation. See docs/internals/benchmarks.md. */
+/**
+ * `npm run bench -- cost`: compares the processor time that two builds or configurations take for an operation. See
+ * docs/internals/benchmarks.md.
+ */
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import {

@@ -1,4 +1,5 @@
-// `npm run bench` loads this module first. It gives the benchmarks the libraries as users get them, because bundles are faster than sources.
+// `npm run bench` loads this module first. It gives the benchmarks the libraries as users get them, because bundles are faster than
+// sources.
 
 import { registerHooks } from 'node:module'
 

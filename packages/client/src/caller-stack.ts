@@ -74,7 +74,9 @@ export function expectingErrors<T>(call: () => T): T {
   }
 }
 
-/** Like `withCallerFrames`, for the `catch` block of an async method, where it costs successes nothing. Call it before the first `await`. */
+/**
+ * Like `withCallerFrames`, for the `catch` block of an async method, where it costs successes nothing. Call it before the first `await`.
+ */
 export function callerRethrower(handler: Rethrow): Rethrow {
   return isExpectingErrors ? rethrow : handler
 }

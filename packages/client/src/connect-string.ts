@@ -107,7 +107,8 @@ function parseHost(name: string, text: string): HostPort {
 
 function parseBareIpv6(name: string, text: string): HostPort {
   const colon = name.lastIndexOf(':')
-  const [host, digits] = [name.slice(0, colon), name.slice(colon + 1)]
+  const host = name.slice(0, colon)
+  const digits = name.slice(colon + 1)
   if (/^\d+$/.test(digits) && isIpv6(host)) return { host, port: parsePort(digits, text) }
   if (isIpv6(name)) return { host: name, port: CLIENT_PORT_DEFAULT }
   throw refusal(text, `"${name}" has more than one colon and is no IPv6 address`)

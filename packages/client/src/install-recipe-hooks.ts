@@ -82,7 +82,7 @@ export function installRecipeHooks(client: object, session: Session, chroot: Chr
       const ops = paths.map((path) => ({ op: Op.delete, path, serverPath: chroot.toServer(path), version: -1 }))
       return session.request(deleteAll, null, '', ops, null, hooks.guard(guard))
     },
-    listenInLine: (path, wake) => {
+    listenInWaitQueue: (path, wake) => {
       const serverPath = chroot.toServer(path)
       const stop = (isLeaving: boolean): void => {
         session.watches.table.removeOneShot(waker, serverPath)

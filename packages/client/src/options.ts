@@ -224,7 +224,10 @@ export type CreateOptions = OperationOptions &
   CreateKind & {
     /** Access control list of the node. By default everyone may do everything. */
     readonly acl?: readonly Acl[]
-    /** Creates missing parents as persistent nodes without data, with the same access control list. If the call then fails, they stay, and its error names them. */
+    /**
+     * Creates missing parents as persistent nodes without data, with the same access control list. If the call then fails, they stay, and
+     * its error names them.
+     */
     readonly withParents?: boolean
     /**
      * Prefixes the node's name with `_c_<uuid>-`, so that the client can find the node if the connection is lost before the reply

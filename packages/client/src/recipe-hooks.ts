@@ -28,7 +28,9 @@ export interface WriteGuard {
   readonly isTrusted: boolean
   /** Returns the error that fails the write, or null to send it. Must not throw. */
   readonly refusal: (found: FoundNode) => ZooKeeperError | null
-  /** Like `refusal`, for the node's ACL and kind. The write fails if the node is missing, and is sent if this client may not read the ACL. */
+  /**
+   * Like `refusal`, for the node's ACL and kind. The write fails if the node is missing, and is sent if this client may not read the ACL.
+   */
   descriptionRefusal?(node: NodeDescription): ZooKeeperError | null
 }
 
@@ -101,7 +103,7 @@ interface QueueRequests {
    * Calls `wake` once, when the member wakes this client's place in the line at `path`, or the connection ends. The returned function
    * cancels that, and with `isLeaving` also tells the member.
    */
-  listenInLine(path: string, wake: () => void): (isLeaving: boolean) => void
+  listenInWaitQueue(path: string, wake: () => void): (isLeaving: boolean) => void
 }
 
 export interface RecipeHooks extends LockRequests, QueueRequests {

@@ -7,7 +7,9 @@ export interface SaslMechanism {
    * Throws if the server's token is invalid or the server ends the exchange too soon.
    */
   step(token: Uint8Array | null): Uint8Array | null
-  /** Returns an independent mechanism. If it exists, the client calls it for each connection, so that several clients can share this one. */
+  /**
+   * Returns an independent mechanism. If it exists, the client calls it for each connection, so that several clients can share this one.
+   */
   copy?(): SaslMechanism
   /**
    * For a mechanism that waits for another service, such as `kerberos()`. If it exists, the client calls it for each connection,

@@ -256,7 +256,8 @@ export class ZooKeeper implements AsyncDisposable {
 
   /**
    * Creates a node and returns its path, including the sequence number if it has one. Rejects with `NODE_EXISTS`, `NO_NODE` (no
-   * parent), `NO_CHILDREN_FOR_EPHEMERALS`, `NO_AUTH`, `INVALID_ACL`. Only a protected create recovers from a lost reply of Apache's servers.
+   * parent), `NO_CHILDREN_FOR_EPHEMERALS`, `NO_AUTH`, `INVALID_ACL`. Only a protected create recovers from a lost reply of Apache's
+   * servers.
    */
   async create(path: string, data: DataInput = '', options: CreateOptions = {}): Promise<string> {
     const created = await this.#create(path, data, options)
@@ -421,7 +422,8 @@ export class ZooKeeper implements AsyncDisposable {
    *
    * If the node is a container, the call first pins it, so that the servers do not delete the list with the container's last child. If the
    * pin is refused, the list is still set, and the client logs a warning. A list that gives everybody all permissions needs no pin. For any
-   * other list, the call reads the node's kind first, and later calls wait for that. Apache's servers do not report the kind, and get no pin.
+   * other list, the call reads the node's kind first, and later calls wait for that. Apache's servers do not report the kind, and get no
+   * pin.
    */
   setAcl(path: string, acl: readonly Acl[], options: VersionOptions = {}): Promise<Stat> {
     const operation = setAclOperation(this.#session.settings, acl, options)

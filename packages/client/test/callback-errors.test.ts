@@ -63,7 +63,8 @@ test('a callback that throws does not keep the others of its signal from running
 
 test('a client goes on after a failed attempt whose error is its own cause', async () => {
   const world = new VirtualWorld()
-  const [client, server] = [world.client(), world.server('a:2181')]
+  const client = world.client()
+  const server = world.server('a:2181')
   server.mode = 'silent'
   const connecting = client.connect()
   await world.run(10)

@@ -21,7 +21,8 @@ test('a list is decoded like its single names, whatever their bytes, and a trunc
     out.writeInt(names.length)
     for (const name of names) out.writeBuffer(name)
     out.writeInt(0)
-    const [whole, single] = [new ByteReader(out.toBytes()), new ByteReader(out.toBytes())]
+    const whole = new ByteReader(out.toBytes())
+    const single = new ByteReader(out.toBytes())
     expect(decodeChildNames(whole)).toEqual(Array.from({ length: single.readInt() }, () => single.readString() ?? ''))
     expect(whole.remaining()).toBe(4)
     expect(() => decodeChildNames(new ByteReader(out.toBytes().slice(0, -5)))).toThrow()

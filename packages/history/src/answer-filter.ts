@@ -2,7 +2,7 @@
 // work: a server may ignore it.
 
 import { baseName, childPath, parentPath } from '@tskeeper/protocol'
-import { ENTRIES_DIRECTORY, FLAT_JOB, parseEntryName } from '@tskeeper/protocol/layouts'
+import { ENTRIES_DIRECTORY, FLAT_JOB, parseJobName } from '@tskeeper/protocol/layouts'
 import type { Change } from './node-change.ts'
 import type { PastNode } from './past-tree.ts'
 
@@ -26,7 +26,7 @@ export function isJob(path: string, node: Pick<PastNode, 'stat'> | null | undefi
 }
 
 export function isEntryPath(path: string): boolean {
-  return baseName(parentPath(path)) === ENTRIES_DIRECTORY && parseEntryName(baseName(path)) !== null
+  return baseName(parentPath(path)) === ENTRIES_DIRECTORY && parseJobName(baseName(path)) !== null
 }
 
 /** The names of the node's children that are no jobs. */

@@ -238,7 +238,8 @@ function append<Item>(lists: Map<string, Item[]>, path: string, item: Item): voi
 
 /** Binary search for the newest item up to `zxid`. The list can be long: a lock node may be recreated a million times. */
 function firstUpTo(items: readonly { readonly zxid: number }[], zxid: number): number {
-  let [low, high] = [0, items.length]
+  let low = 0
+  let high = items.length
   while (low < high) {
     const middle = (low + high) >>> 1
     if ((items[middle]?.zxid ?? 0) > zxid) low = middle + 1

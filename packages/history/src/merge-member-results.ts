@@ -113,7 +113,8 @@ function before(beforeZxid: number): Gap {
 function combineExplanations(left: NodeExplanation, right: NodeExplanation): NodeExplanation {
   if (right.isContradicted === true) return left.last === null && left.isContradicted !== true ? right : left
   if (left.isContradicted === true) return left
-  const [leftZxid = -1, rightZxid = -1] = [left.last?.zxid, right.last?.zxid]
+  const leftZxid = left.last?.zxid ?? -1
+  const rightZxid = right.last?.zxid ?? -1
   const isFuller = left.created === null && (right.created !== null || zxidOf(right.reach) < zxidOf(left.reach))
   const [story, other] = rightZxid > leftZxid || (rightZxid === leftZxid && isFuller) ? [right, left] : [left, right]
   const earlierDeletion = story.earlierDeletion ?? (rightZxid === leftZxid ? other.earlierDeletion : null) ?? null
@@ -169,7 +170,8 @@ function combinePages(left: ChangePage, right: ChangePage): ChangePage {
 
 /** Merges two answers to a `changes` query, which asked only for transactions after `afterZxid`. */
 function combineChanges(countMax: number | null, afterZxid: number, left: HistoryResult, right: HistoryResult): AnswerItem[] {
-  const [one, other] = [changesIn(left, countMax), changesIn(right, countMax)]
+  const one = changesIn(left, countMax)
+  const other = changesIn(right, countMax)
   const older = other.reachZxid < one.reachZxid ? right : left
   const changes = unite(one.changes, other.changes).slice(0, countMax ?? undefined)
   const fromZxid = changes.length === countMax ? (changes.at(-1)?.zxid ?? -1) : afterZxid

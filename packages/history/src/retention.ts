@@ -117,7 +117,8 @@ function* diskBudget(disk: Disk, sizes: ReadonlyMap<string, number>, share: numb
     budget.bytes += share * bytes
   }
   return (path) => {
-    const [budget, bytes = 0] = [budgets.get(directoryOf(path)), sizes.get(path)]
+    const budget = budgets.get(directoryOf(path))
+    const bytes = sizes.get(path) ?? 0
     if (budget === undefined || bytes > budget.bytes) return false
     budget.bytes -= bytes
     return true

@@ -59,7 +59,8 @@ export async function compareMoments(
   } else tree.advance(until)
   const nodes: NodeDifference[] = []
   for (const each of [...paths].sort()) {
-    const [old, after] = [before.get(each) ?? null, tree.node(each)]
+    const old = before.get(each) ?? null
+    const after = tree.node(each)
     if (!isSameNode(old, after)) nodes.push({ path: each, before: old, after })
   }
   return { nodes, zxid: tree.zxid, isExact: isExact && tree.isExact, moments: [first, ancestorAcls(tree, paths, path)] }

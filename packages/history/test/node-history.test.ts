@@ -124,7 +124,8 @@ test('a path with a character outside the BMP is found in both encodings', () =>
 
 /** Recomputes the checksum of a log's only entry. */
 function withChecksum(log: Uint8Array): Uint8Array {
-  let [low, high] = [1, 0]
+  let low = 1
+  let high = 0
   for (const byte of log.subarray(16 + 12, -1)) {
     low = (low + byte) % 65521
     high = (high + low) % 65521

@@ -21,7 +21,8 @@ function choiceOf(layer: number, id: string): Uint8Array {
 }
 
 test('the client names its principal, and the server ends with a null token', async () => {
-  const [client, server] = [new GssapiClient(helperWith(), {}, 'zk/host'), new GssapiServer(helperWith(), KEY)]
+  const client = new GssapiClient(helperWith(), {}, 'zk/host')
+  const server = new GssapiServer(helperWith(), KEY)
   const choice = await client.step(await server.step(await client.start()))
   expect([new Uint8Array(choice ?? EMPTY), server.principal]).toEqual([choiceOf(1, 'bob@HOME'), null])
   expect([await server.step(choice), server.principal, await client.step(null)]).toEqual([null, 'bob@HOME', null])

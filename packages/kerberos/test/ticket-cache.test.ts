@@ -94,7 +94,8 @@ test.each([
   ['a ticket cache', { ticketCache: '/tickets' }],
 ])('1,000 concurrent logins from %s succeed, and use no more than the 32 threads of the pool', async (_, credentials) => {
   const { state, tickets } = setUp()
-  let [running, peak] = [0, 0]
+  let running = 0
+  let peak = 0
   state.readCache = async () => {
     peak = Math.max(peak, ++running)
     await new Promise(setImmediate)

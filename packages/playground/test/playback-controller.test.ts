@@ -149,7 +149,8 @@ test('reconnecting a server restores its links to servers that had merely lost t
 })
 
 test.each([1, 2, 3])('after the cuts and repairs of seed %i, each button has done what it says', async (seed) => {
-  const [server, machine] = [fc.constantFrom('1', '2', '3'), fc.constantFrom('1', '2', '3', 'A')]
+  const server = fc.constantFrom('1', '2', '3')
+  const machine = fc.constantFrom('1', '2', '3', 'A')
   const action = fc.oneof(
     { weight: 6, arbitrary: fc.tuple(fc.constantFrom('isolate', 'rejoin'), machine) },
     {
@@ -159,7 +160,8 @@ test.each([1, 2, 3])('after the cuts and repairs of seed %i, each button has don
     { weight: 1, arbitrary: fc.tuple(fc.constant('heal')) },
   )
   const { player, run, address } = await freePlay(`&seed=${seed}`)
-  const [cut, isolated] = [new Set<string>(), new Set<string>()]
+  const cut = new Set<string>()
+  const isolated = new Set<string>()
   const nameOf = (one: string, other: string): string => (one === 'A' || one < other ? `${one}-${other}` : `${other}-${one}`)
   for (const words of await fc.sample(action, { seed, numRuns: 120 })) {
     await player.act(words)

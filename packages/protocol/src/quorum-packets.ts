@@ -190,8 +190,8 @@ function identitiesEnd(view: DataView, authStart: number, end: number, lengthMax
 
 // tskeeper servers append an extension to the data of FOLLOWERINFO, OBSERVERINFO and LEADERINFO:
 //
-//     | mark, int | length of what follows, int | readableBytes, long | from a leader: zxid of its last transaction, long | fingerprint, int |
-//     | flags, int | from a leader: unloggedEpoch, int | with the flag INHERITS_ACLS: aclInherit, string |
+//     | mark, int | length of what follows, int | readableBytes, long | from a leader: zxid of its last transaction, long |
+//     | fingerprint, int | flags, int | from a leader: unloggedEpoch, int | with the flag INHERITS_ACLS: aclInherit, string |
 //     | with the flag SENDS_HISTORY: historyId, long |
 //
 // Apache's servers ignore the extension. The length covers only the fields up to `unloggedEpoch`, and shows which of them are present.

@@ -279,7 +279,8 @@ test.each([
   [{ zxid: 7, fingerprint: 9 }, { unloggedEpoch: 3 }],
 ])('acl.inherit follows the extension without changing its length: %j, %j', (lastTransaction, more) => {
   const plain = { readableBytes: 5, lastTransaction, hasLeases: true, ...more }
-  const [before, after] = [new ByteWriter(), new ByteWriter()]
+  const before = new ByteWriter()
+  const after = new ByteWriter()
   writeExtension(before, plain)
   writeExtension(after, { ...plain, aclInherit: '/app,/é' })
   expect(after.view.getInt32(4)).toBe(before.view.getInt32(4))

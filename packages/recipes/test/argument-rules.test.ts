@@ -329,7 +329,8 @@ test('the objects that recipes return refuse an unknown key', async () => {
 
 test('a lease, a taken entry and the context of a handler work as options', async () => {
   const zk = fresh()
-  const [queue, counter] = [queueOf(zk), new R.AtomicCounter(zk, '/counter')]
+  const queue = queueOf(zk)
+  const counter = new R.AtomicCounter(zk, '/counter')
   const stop = new AbortController()
   const use = async (lease: typed.WaitOptions) => [await zk.exists('/', lease), await counter.increment(lease)]
   warnings.length = 0
@@ -367,7 +368,8 @@ test('each lease and context may be spread into options, but an id beside it is 
   await new R.Semaphore(zk, '/permits', { permitsMax: 2 }).withLock(use, { permits: 2 })
   await R.MultiLock.of(zk, ['/b', '/c']).withLock(use)
   await queue.put('job')
-  const [stop, ending] = [new AbortController(), new AbortController()]
+  const stop = new AbortController()
+  const ending = new AbortController()
   await queue.process((_: unknown, context: object) => use(context).finally(() => stop.abort()), stop)
   await new R.ScheduledJob(zk, '/job', { schedule: 1 }).run((period: object) => use(period).finally(() => ending.abort()), ending)
   expect(outcomes).toEqual(Array(6).fill(expect.stringContaining('unknown key "id"')))

@@ -23,7 +23,8 @@ test('without a logger, an invalid or deleted configuration and a lost claim bec
   await untilWarned('/workers has an invalid value')
   await zk.delete('/workers')
   await untilWarned('/workers was deleted')
-  const [queue, stop] = [new FifoQueue(zk, '/jobs'), new AbortController()]
+  const queue = new FifoQueue(zk, '/jobs')
+  const stop = new AbortController()
   await queue.put('job')
   // The delete precedes the acknowledgement, but the consumer cannot have seen its event yet.
   const loseClaim: JobHandler<unknown> = (_, { path }) => {

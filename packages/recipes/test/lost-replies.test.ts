@@ -292,7 +292,8 @@ function outcomeOf(call: Promise<unknown>): Promise<unknown> {
 
 describe.each(CLIENTS)('with %s', (_, options) => {
   async function start(world: World, row: Row): Promise<[call: () => Promise<unknown>, other: ZooKeeper]> {
-    const [zk, other] = [await world.proxied({ logger: silentLogger, ...options }), await world.client({ logger: silentLogger })]
+    const zk = await world.proxied({ logger: silentLogger, ...options })
+    const other = await world.client({ logger: silentLogger })
     await other.create('/app')
     return [await row.prepare(zk, other), other]
   }

@@ -1,4 +1,5 @@
-// Checked by the compiler in `npm run lint`, and never run. A type argument promises decoded values, so it must not compile without a codec.
+// Checked by the compiler in `npm run lint`, and never run. A type argument promises decoded values, so it must not compile without a
+// codec.
 
 import type { DataInput, ZooKeeper } from '@tskeeper/client'
 import { expectTypeOf } from 'vitest'

@@ -3,7 +3,6 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import * as api from '../src/index.ts'
 
-// biome-ignore lint/suspicious/noExplicitAny: these calls break the types on purpose
 type Loose = any // oxlint-disable-line typescript/no-explicit-any
 
 const kit: Loose = api

@@ -94,7 +94,8 @@ async function openSearch(page: Page): Promise<(question: string) => Promise<URL
   await page.getByRole('button', { name: 'Search' }).click()
   // Rendering the excerpts would take most of the time.
   await page.getByTitle('Display detailed list').click()
-  const [input, results] = [page.locator('#localsearch-input'), page.locator('.VPLocalSearchBox a.result')]
+  const input = page.locator('#localsearch-input')
+  const results = page.locator('.VPLocalSearchBox a.result')
   return async (question) => {
     await input.fill('')
     await results.first().waitFor({ state: 'detached' })

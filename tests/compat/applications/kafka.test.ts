@@ -46,7 +46,8 @@ test.each([
   const load = programs.start('load', 'java', [...java, join(import.meta.dirname, 'KafkaLoad.java'), addresses.join(',')])
   const reported = (what: string): string[] => programs.reported('load', what)
   const progress = (): Promise<void> => {
-    const [topics, messages] = [reported('created').length + 5, reported('sent').length + 100]
+    const topics = reported('created').length + 5
+    const messages = reported('sent').length + 100
     return programs.until('Kafka works', () => reported('created').length >= topics && reported('sent').length >= messages)
   }
   await migrateAndKillLeaders(ensemble, progress)

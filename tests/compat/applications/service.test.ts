@@ -15,10 +15,13 @@ import { until } from '../../support/waiting.ts'
 import { connectStringOf } from './troubled-ensemble.ts'
 
 const MAIN = fileURLToPath(new URL('../../../examples/service/main.ts', import.meta.url))
-const [SESSION_MS, TICK_MS, PUT_EVERY_MS] = [10_000, 2_000, 125]
+const SESSION_MS = 10_000
+const TICK_MS = 2_000
+const PUT_EVERY_MS = 125
 const FREE_WAIT_MS_MAX = 2_000
 const HELD_WAIT_MS_MAX = SESSION_MS + TICK_MS + FREE_WAIT_MS_MAX
-const [OLD_INBOXES, NEW_INBOXES] = ['a,b,c,d,e,f', 'a,b,c,d,e,f,g,h']
+const OLD_INBOXES = 'a,b,c,d,e,f'
+const NEW_INBOXES = 'a,b,c,d,e,f,g,h'
 
 /** A line of an instance's log. The test adds `struck` for its victim. */
 interface Entry {

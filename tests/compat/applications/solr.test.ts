@@ -35,7 +35,8 @@ test('Solr 9.10.1 loses no session, alias or document, and replaces a dead overs
   const load = programs.start('load', 'java', [...java, join(FOLDER, 'SolrLoad.java'), servers, join(FOLDER, 'orders')])
   const reported = (what: string): string[] => programs.reported('load', what)
   const progress = (): Promise<void> => {
-    const [aliases, documents] = [reported('created').length + 2, reported('added').length + 50]
+    const aliases = reported('created').length + 2
+    const documents = reported('added').length + 50
     return programs.until('Solr works', () => reported('created').length >= aliases && reported('added').length >= documents)
   }
   await migrateAndKillLeaders(ensemble, progress)

@@ -70,11 +70,9 @@ client.stop()`
 })
 
 test('ACLs and superUser apply to the short name', async () => {
-  const [bob, hdfs, admin] = [
-    await users.logIn(server, 'bob'),
-    await users.logIn(server, 'nn/name.test'),
-    await users.logIn(server, 'admin'),
-  ]
+  const bob = await users.logIn(server, 'bob')
+  const hdfs = await users.logIn(server, 'nn/name.test')
+  const admin = await users.logIn(server, 'admin')
   await bob.create('/bob', 'mine', 0, [{ perms: 31, scheme: 'sasl', id: 'bob' }])
   await expect(hdfs.getText('/bob')).rejects.toMatchObject({ code: -102 })
   expect([await bob.getText('/bob'), await admin.getText('/bob')]).toEqual(['mine', 'mine'])

@@ -74,7 +74,8 @@ test('members get new tickets when the old key has left the keytab', async () =>
 
 test('a server on another host is admitted when a reconfiguration adds it', async () => {
   await using realm = await KerberosRealm.start({ principals: [SERVICE, 'zookeeper/localhost'] })
-  const [usual, other] = [propertiesOf(realm), propertiesOf(realm, 'zookeeper/localhost')]
+  const usual = propertiesOf(realm)
+  const other = propertiesOf(realm, 'zookeeper/localhost')
   let line = ''
   await using ensemble = await ProcessEnsemble.start(THREE, {
     ...ensembleOptions(realm, { reconfigEnabled: 'true' }),

@@ -32,7 +32,8 @@ const COMMON: readonly Line[] = [
 ]
 
 async function runLocksCommand(context: SuiteContext): Promise<void> {
-  const [curator, go] = [buildCurator(context), buildGo(context)]
+  const curator = buildCurator(context)
+  const go = buildGo(context)
   const server = await startCompatServer(context)
   const address = `${server.host}:${server.port}`
   const play = async (library: string, command: string, words: readonly string[], lines: readonly Line[]): Promise<void> => {

@@ -177,14 +177,17 @@ async function shareQueue(zk: ZooKeeper, partner: Partner): Promise<void> {
 }
 
 async function raceForJobs(zk: ZooKeeper, partner: Partner): Promise<void> {
-  const [path, shutdown] = ['/raced-queue', new AbortController()]
+  const path = '/raced-queue'
+  const shutdown = new AbortController()
   // kazoo fails if the server deletes one of these as an empty container.
   for (const name of ['entries', 'taken']) await zk.create(`${path}/${name}`, '', { withParents: true })
-  const [queue, ran] = [new PriorityQueue(zk, path), [] as string[]]
+  const queue = new PriorityQueue(zk, path)
+  const ran = [] as string[]
   const jobs = Array.from({ length: 300 }, (_, index) => `job ${index}`)
   await Promise.all(jobs.map((job) => queue.put(job, { priority: 1 })))
   // Our workers hold their first jobs until kazoo has had some, so that both sides take part whatever their speed.
-  const [oursBegan, theirsBegan] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const oursBegan = Promise.withResolvers<void>()
+  const theirsBegan = Promise.withResolvers<void>()
   const handle = async (data: Uint8Array): Promise<void> => {
     ran.push(decodeText(data))
     oursBegan.resolve()

@@ -1,5 +1,5 @@
-// Fails if this checkout is clearly slower than the last release, or needs more memory. Arguments go to `npm run bench -- compare`, and override
-// the ones here.
+// Fails if this checkout is clearly slower than the last release, or needs more memory. Arguments go to `npm run bench -- compare`, and
+// override the ones here.
 
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'

@@ -33,7 +33,8 @@ async function connectBoth(first: (typeof FIRST)[number]): Promise<[Side, Side]>
     onTestFinished(() => zk.close())
     return { ...libraries, zk }
   }
-  const [previous, today] = [await sideOf(previousCheckout()), await sideOf(REPOSITORY)]
+  const previous = await sideOf(previousCheckout())
+  const today = await sideOf(REPOSITORY)
   return first === 'the previous release' ? [previous, today] : [today, previous]
 }
 
@@ -60,7 +61,8 @@ test.each(FIRST)('a leader of %s hands over to the other', async (first) => {
 
 test.each(FIRST)('the keys, claims, attempts, failures and pause in a queue of %s hold for the other', async (first) => {
   const [one, other] = await connectBoth(first)
-  const [queue, shared] = [new one.FifoQueue(one.zk, '/jobs'), new other.FifoQueue(other.zk, '/jobs')]
+  const queue = new one.FifoQueue(one.zk, '/jobs')
+  const shared = new other.FifoQueue(other.zk, '/jobs')
   for (const each of [queue, shared]) await each.put('job', { deduplicationKey: 'once' })
   const claimed = await queue.take()
   expect(await shared.poll()).toBeNull()
@@ -76,7 +78,8 @@ test.each(FIRST)('the keys, claims, attempts, failures and pause in a queue of %
 
 test.each(FIRST)('the limits and claims in a queue of %s count for the other', async (first) => {
   const [one, other] = await connectBoth(first)
-  const [queue, shared] = [new one.FifoQueue(one.zk, '/jobs'), new other.FifoQueue(other.zk, '/jobs')]
+  const queue = new one.FifoQueue(one.zk, '/jobs')
+  const shared = new other.FifoQueue(other.zk, '/jobs')
   for (const job of 'abc') await queue.put(job)
   await queue.setLimits({ runningMax: 1, rate: { count: 2, windowMs: 3_600_000 } })
   const claimed = await queue.take()
@@ -93,7 +96,8 @@ test.each(['put', 'attachPut'])(
   "the previous release handles the jobs of today's %s, which keep their ids and ages",
   async (call) => {
     const [previous, today] = await connectBoth('the previous release')
-    const [old, queue] = [new previous.FifoQueue(previous.zk, '/jobs'), new today.FifoQueue(today.zk, '/jobs')]
+    const old = new previous.FifoQueue(previous.zk, '/jobs')
+    const queue = new today.FifoQueue(today.zk, '/jobs')
     const puts = [['run'], ['by id'], ['by key', { deduplicationKey: 'key' }], ['later', { delayMs: 3_600_000 }]] as const
     const source = new today.FifoQueue(today.zk, '/source')
     await source.put('first stage')
@@ -115,7 +119,8 @@ test.each(['put', 'attachPut'])(
     expect(await queue.job(ids[0] ?? null)).toMatchObject({ state: 'waiting', firstDueMs: listed[0]?.firstDueMs })
     const [later] = await Array.fromAsync(old.jobs('delayed'))
     expect(await old.runNow(later?.id ?? null)).toBe(true)
-    const [shutdown, ran] = [new AbortController(), [] as string[]]
+    const shutdown = new AbortController()
+    const ran = [] as string[]
     await old.process((data) => void (ran.push(previous.decodeText(data)) === 2 && shutdown.abort()), { signal: shutdown.signal })
     expect([ran, await queue.size()]).toEqual([['run', 'later'], 0])
   },
@@ -179,7 +184,9 @@ describe.each([
     })
 
   test('all workers get jobs, and each job runs once', async () => {
-    const [queues, ran, busy] = [queuesAt('/all'), [] as number[], new Set<number>()]
+    const queues = queuesAt('/all')
+    const ran = [] as number[]
+    const busy = new Set<number>()
     const allBusy = Promise.withResolvers<void>()
     const handle = async (job: string, side: number): Promise<void> => {
       ran.push(Number(job))
@@ -206,7 +213,9 @@ describe.each([
   })
 
   test('while workers free the keys, no key has two jobs, and each added job runs once', async () => {
-    const [paths, ran, doubled] = [new Set<string | null>(), [] as string[], [] as string[]]
+    const paths = new Set<string | null>()
+    const ran = [] as string[]
+    const doubled = [] as string[]
     const handle = async (job: string, side: number): Promise<void> => {
       ran.push(job)
       const keys = ((await sides[side]?.zk.children('/reused/entries')) ?? []).map((name) => name.split('=')[1] ?? '')
@@ -224,7 +233,8 @@ describe.each([
   })
 
   test('attached puts add one job for each key, and each runs once', async () => {
-    const [queues, keys] = [queuesAt('/first'), numbers.slice(0, 20)]
+    const queues = queuesAt('/first')
+    const keys = numbers.slice(0, 20)
     await Promise.all([...keys, ...keys].sort().map(async (key) => queues[0]?.put(`${key}`)))
     const shutdown = new AbortController()
     const workers = Promise.all(
@@ -274,7 +284,8 @@ describe.each([
     const held = await Promise.all(queues.map((queue) => queue.take()))
     expect(await Promise.all(queues.map((queue) => queue.poll()))).toEqual(queues.map(() => null))
     for (const entry of held) await entry.release()
-    const [ran, claimCounts] = [[] as number[], [] as number[]]
+    const ran = [] as number[]
+    const claimCounts = [] as number[]
     const handle = async (job: string, side: number): Promise<void> => {
       ran.push(Number(job))
       claimCounts.push((await sides[side]?.zk.exists('/limited/taken'))?.numChildren ?? 0)
@@ -285,7 +296,8 @@ describe.each([
   })
 
   test('a rate holds for all workers together', async () => {
-    const [queues, count] = [queuesAt('/rated'), 50]
+    const queues = queuesAt('/rated')
+    const count = 50
     await queues[0]?.setLimits({ rate: { count, windowMs: 3_600_000 } })
     await Promise.all(numbers.map(async (number) => queues[0]?.put(`${number}`)))
     await Promise.all(sides.map(({ zk }) => zk.sync('/rated')))
@@ -325,7 +337,8 @@ test('each member keeps its shards during a deploy', async () => {
   const stops = new Map<string, () => Promise<void>>()
   const deploy = async (id: string, libraries: Libraries): Promise<void> => {
     await stops.get(id)?.()
-    const [zk, shutdown] = [await connect(libraries), new AbortController()]
+    const zk = await connect(libraries)
+    const shutdown = new AbortController()
     const work = (shard: string, signal: AbortSignal): void => {
       if (!signal.aborted) owners.add(`${id} ${shard}`)
       signal.addEventListener('abort', () => owners.delete(`${id} ${shard}`))

@@ -83,7 +83,8 @@ test('the three services of compose.yaml find each other by name and are one ens
     })
   }
   // Docker starts the containers one after the other. The first two cannot resolve the third name yet, and are a quorum.
-  const [first, second] = [start('zoo1'), start('zoo2')]
+  const first = start('zoo1')
+  const second = start('zoo2')
   await Promise.all([first.until(HEALTH_CHECK), second.until(HEALTH_CHECK)])
   expect(await first.exec('zkCli.sh -server zoo2:2181 create /by-name found')).toContain('Created /by-name')
   const third = start('zoo3')
@@ -158,7 +159,8 @@ test("Bitnami's health check fails without a server", async () => {
 })
 
 test("Confluent's volumes, flags and health checks work", async () => {
-  const [data, logs] = [engine.volume('1000:0'), engine.volume('1000:0')]
+  const data = engine.volume('1000:0')
+  const logs = engine.volume('1000:0')
   engine.give(old.data, data, '1000:1000')
   engine.give(old.logs, logs, '1000:1000')
   const container = engine.run('zk', {
@@ -180,7 +182,8 @@ test("the server refuses to start with Confluent's snapshots if their logs are m
 })
 
 test("a user's zoo.cfg may keep the logs in Confluent's snapshot directory", async () => {
-  const [data, conf] = [engine.volume('1000:0'), engine.volume('1000:0')]
+  const data = engine.volume('1000:0')
+  const conf = engine.volume('1000:0')
   for (const from of [old.data, old.logs]) engine.give(from, data, '1000:1000')
   writeFileSync(join(conf, 'zoo.cfg'), 'dataDir=/var/lib/zookeeper/data\nclientPort=2181\n')
   await expectOldData(engine.run('zk', { variables: CONFLUENT, volumes: { '/var/lib/zookeeper/data': data, '/conf': conf } }))
@@ -207,7 +210,8 @@ test("a wrapper script computes the id before Confluent's start script", async (
 })
 
 test('the data of a standalone server is refused for a member with another id', async () => {
-  const [data, logs] = [engine.volume('1000:0'), engine.volume('1000:0')]
+  const data = engine.volume('1000:0')
+  const logs = engine.volume('1000:0')
   engine.give(old.data, data, '1000:1000')
   engine.give(old.logs, logs, '1000:1000')
   const variables = { ZOOKEEPER_SERVER_ID: '2', ZOOKEEPER_SERVERS: 'localhost:2889:3889;zk:2888:3888' }

@@ -62,7 +62,8 @@ test('the packages include the binding for Kerberos, and recommend its library',
 })
 
 test('other users cannot read the files that may contain passwords', () => {
-  const [deb, rpm] = [packageOf('.deb'), packageOf('.rpm')]
+  const deb = packageOf('.deb')
+  const rpm = packageOf('.rpm')
   expect(run('dpkg-deb', '--contents', deb)).toMatch(/^-rw-r----- .* \.\/etc\/tskeeper\/zoo\.cfg$/m)
   expect(run('rpm', '-qp', '--queryformat', '[%{FILEMODES:perms} %{FILENAMES}\\n]', rpm)).toContain(
     '-rw-r----- /etc/tskeeper/zoo.cfg\n',
@@ -91,7 +92,8 @@ test('removing the package also disables the timer and the instances of the temp
 })
 
 test('both packages have the same files, depend on Node, and preserve a modified configuration', () => {
-  const [deb, rpm] = [packageOf('.deb'), packageOf('.rpm')]
+  const deb = packageOf('.deb')
+  const rpm = packageOf('.rpm')
   const ofDebian = run('dpkg-deb', '--contents', deb)
     .split('\n')
     .flatMap((line) => (line === '' || line.startsWith('d') ? [] : [(line.split(/\s+/)[5] ?? '').slice(1)]))
@@ -111,7 +113,8 @@ test('both packages have the same files, depend on Node, and preserve a modified
 test('the RPM refuses an old Node and accepts a new one, whatever the epoch of its package', () => {
   const folder = mkdtempSync(join(tmpdir(), 'tskeeper-rpm-'))
   const isAccepted = (epoch: number, version: string): boolean => {
-    const [config, node] = [join(folder, 'node.yaml'), join(folder, 'node.rpm')]
+    const config = join(folder, 'node.yaml')
+    const node = join(folder, 'node.rpm')
     writeFileSync(config, `name: nodejs\narch: all\nepoch: ${epoch}\nversion: ${version}\nmaintainer: nobody\n`)
     run('nfpm', 'package', '--config', config, '--packager', 'rpm', '--target', node)
     const words = ['--dbpath', join(folder, 'db'), '--install', '--test', packageOf('.rpm'), node]

@@ -67,7 +67,8 @@ test('the unpacked archive starts with a copy of its sample configuration', asyn
     'tests',
   ])
   expect((await machine.must(join(directory, 'bin', 'tskeeper'), 'help')).stdout).toContain(join(directory, 'docs'))
-  const [server, shell] = [join(directory, 'bin', 'zkServer.sh'), join(directory, 'bin', 'zkCli.sh')]
+  const server = join(directory, 'bin', 'zkServer.sh')
+  const shell = join(directory, 'bin', 'zkCli.sh')
   const configPath = join(directory, 'conf', 'zoo.cfg')
   const refused = await machine.run(server, 'start')
   const [, program = '', ...words] = / cannot be read. Create it, for example: (\S+) (\S+) (\S+)\n/.exec(refused.stderr) ?? []

@@ -10,7 +10,8 @@ test("the archive's server names the missing exporter package, and sends traces 
   using collector = new TraceCollector()
   const { home } = machine
   await machine.must('tar', '-xzf', released(/^tskeeper-[\d.]+\.tar\.gz$/), '--strip-components=1')
-  const [server, configPath] = [join(home, 'bin/zkServer.sh'), join(home, 'conf/zoo.cfg')]
+  const server = join(home, 'bin/zkServer.sh')
+  const configPath = join(home, 'conf/zoo.cfg')
   copyFileSync(join(home, 'conf/zoo_sample.cfg'), configPath)
   const port = await makePrivate(configPath, join(home, 'data'))
   appendFileSync(configPath, `admin.enableServer=false\ntracing.endpoint=${await collector.listen()}\ntracing.thresholdMs=0\n`)

@@ -66,7 +66,8 @@ async function openSite(programs: Programs, program: string): Promise<Day> {
   site.serverVariables = { LD_PRELOAD: library, SYNC_MS_FILE: setSyncTime(site), NODE_OPTIONS: meter }
   site.program = program
   await site.createEnsemble(CHECKLIST)
-  const [work, mailers] = [new Workload(site, NODE_COUNT, NODE_BYTES), new Mailers(site)]
+  const work = new Workload(site, NODE_COUNT, NODE_BYTES)
+  const mailers = new Mailers(site)
   await work.start()
   const crowd = [pathOf('crowd-program.mjs'), site.servers, `${SESSION_COUNT / CROWDS.length}`, pem('authority'), pem('client')]
   for (const name of CROWDS) programs.start(name, process.execPath, crowd)

@@ -12,7 +12,8 @@ import { MaintainedNode } from '@tskeeper/recipes'
 import { traceSession, watchPauses } from './session-trace.mjs'
 
 const say = (text) => process.stdout.write(`${text} ${Date.now()}\n`)
-const [servers, count] = [process.argv[2], Number(process.argv[3])]
+const servers = process.argv[2]
+const count = Number(process.argv[3])
 const [ca, key] = process.argv.slice(4).map((path) => readFileSync(path))
 const options = {
   renewSession: true,

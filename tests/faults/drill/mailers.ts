@@ -23,7 +23,8 @@ export class Mailers {
     const login = { TLS_CA: pem('authority'), TLS_CERT: pem('client'), SASL_USER: 'app', SASL_PASSWORD: 'secret' }
     const env = { ...process.env, ...login, SERVERS: `${servers}/app`, ADDRESS: '127.0.0.1', PORT: '0', WORK_MS: `${workMs}` }
     for (let count = 0; count < INSTANCES; count++) {
-      const [old, name] = [this.names.at(-INSTANCES), `mailer-${this.names.length}`]
+      const old = this.names.at(-INSTANCES)
+      const name = `mailer-${this.names.length}`
       this.names.push(name)
       programs.start(name, process.execPath, COMMAND, { env })
       await programs.until(`${name} has its settings`, () => this.logged('settings', [name]).length > 0)
@@ -46,7 +47,8 @@ export class Mailers {
   /** All instances are healthy, one of them leads, a new job is done, and none has failed. */
   async allWork(): Promise<void> {
     const { programs } = this.site
-    const [sinceMs, id] = [Date.now(), `mail-${this.mailCount++}`]
+    const sinceMs = Date.now()
+    const id = `mail-${this.mailCount++}`
     await using zk = await this.site.connect()
     const mails = new FifoQueue(zk, '/app/mailer/mails')
     await mails.put(JSON.stringify({ id, to: 'customer@example.com' }))

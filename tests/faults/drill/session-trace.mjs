@@ -30,7 +30,10 @@ function describe(bytes, length) {
 
 /** Returns the runtime and the state listener for one client. `onExpired` gets the session's id as servers log it, and the trace. */
 export function traceSession(runtime, pauses, onExpired) {
-  const [attempts, sent, received, states] = [[], [], [], []]
+  const attempts = []
+  const sent = []
+  const received = []
+  const states = []
   let attemptCount = 0
 
   function connect(target, handler) {

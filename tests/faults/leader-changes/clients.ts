@@ -14,7 +14,9 @@ const KINDS: readonly ClientKind[] = ['java', 'curator', 'kazoo', 'ours']
 const JAVA_CLIENTS = fileURLToPath(new URL('JavaClients.java', import.meta.url))
 const KAZOO_CLIENTS = fileURLToPath(new URL('kazoo_clients.py', import.meta.url))
 /** The two programs have the same values. */
-const [SESSION_TIMEOUT_MS, BURST, PAUSE_MS] = [30_000, 4, 20]
+const SESSION_TIMEOUT_MS = 30_000
+const BURST = 4
+const PAUSE_MS = 20
 
 export class Clients implements AsyncDisposable {
   readonly records: readonly ClientRecord[]

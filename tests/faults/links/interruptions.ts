@@ -34,7 +34,8 @@ async function measure(roundTripMs: number, checkout: string | undefined): Promi
   }
   /** Counts the elections during `work`, which gets the leader, and a client of it and of a follower. */
   const step = async (name: string, work: (leader: number, near: ZooKeeper, far: ZooKeeper) => Promise<void>): Promise<void> => {
-    const [before, leader] = [await epoch(), await ensemble.whenServing()]
+    const before = await epoch()
+    const leader = await ensemble.whenServing()
     await using near = await connect(addressOf(leader))
     await using far = await connect(addressOf((leader % 3) + 1))
     await work(leader, near, far)

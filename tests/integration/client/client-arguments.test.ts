@@ -8,7 +8,6 @@ import { cleanupOptions } from '@tskeeper/client/internal/argument-checks'
 import { startServer } from '@tskeeper/testing'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 
-// biome-ignore lint/suspicious/noExplicitAny: these calls break the types on purpose
 type Loose = any // oxlint-disable-line typescript/no-explicit-any
 
 const loose: Loose = api
@@ -207,7 +206,8 @@ test.each<[unknown[]]>([
 })
 
 test('close warns of an unknown key, once, and applies the known ones', async () => {
-  const [warn, logged] = [vi.fn(), vi.fn()]
+  const warn = vi.fn()
+  const logged = vi.fn()
   const plain = await connect({ logger: undefined, runtime: { ...api.nodeRuntime(), warn } })
   const logging = await connect({ logger: { ...silentLogger, warn: logged } })
   for (const client of [plain, logging, plain, logging]) await client.close({ deadline: 5 })

@@ -206,7 +206,8 @@ const CHOSEN_USES = itemsOfShard(Object.entries(USES), process.env['TSKEEPER_SHA
 test.each(CHOSEN_USES)('many names of a %s leave no nodes or watches in the server', async (recipe, use) => {
   const zk = await connect(`127.0.0.1:${server.port}`, { logger: silentLogger })
   clients.push(zk)
-  const [root, watchesBefore] = [await zk.create(`/${recipe}`), await watchCount()]
+  const root = await zk.create(`/${recipe}`)
+  const watchesBefore = await watchCount()
   let count = 0
   const work = async (): Promise<void> => {
     for (let index = count++; index < NAMES; index = count++) await use(zk, `${root}/name-${index}`, index)

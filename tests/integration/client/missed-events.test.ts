@@ -54,13 +54,15 @@ function observer(zk: ZooKeeper, path: string, options = {}) {
 
 test('after a reconnect, all kinds of watches have the same events as those of a client that stayed connected', async () => {
   const { server, zk, writer, whileAway } = await stage()
-  const [stayer, owner] = [await client(server.port), await client(server.port)]
+  const stayer = await client(server.port)
+  const owner = await client(server.port)
   const watchAll = (each: ZooKeeper) =>
     Promise.all([
       ...['/', '/a', '/a/ü', '/hidden'].flatMap((path) => [eventsOf(each, path), eventsOf(each, path, false)]),
       eventsOf(each.at('/a'), '/ü'),
     ])
-  const [resumed, live] = [await watchAll(zk), await watchAll(stayer)]
+  const resumed = await watchAll(zk)
+  const live = await watchAll(stayer)
   const once = vi.fn()
   await zk.exists('/a', { watch: once })
   await whileAway(async () => {
@@ -86,7 +88,8 @@ test('after a reconnect, all kinds of watches have the same events as those of a
 test('an observer yields every missed value with its Stat, and no gap', async () => {
   const { zk, writer, whileAway } = await stage()
   await writer.create('/o', '0')
-  const [next, latest] = [observer(zk, '/o'), observer(zk, '/o', { resume: false })]
+  const next = observer(zk, '/o')
+  const latest = observer(zk, '/o', { resume: false })
   await Promise.all([next(), latest()])
   const expected: unknown[] = []
   await whileAway(async () => {

@@ -59,7 +59,8 @@ testSection('etcd', async (run, zk) => {
 })
 
 testSection('Redis locks', async (run, zk) => {
-  const [lock, rival] = [new recipes.Lock(zk, PATH), new recipes.Lock(zk, PATH)]
+  const lock = new recipes.Lock(zk, PATH)
+  const rival = new recipes.Lock(zk, PATH)
   const lease = await run<recipes.Lease>('SET', { lock })
   expect(await run('SET', { lock: rival })).toBeNull()
   const next = run<recipes.Lease>('redlock.lock', { lock: rival, deadlineMs: 60_000 })
@@ -105,7 +106,8 @@ testSection('BullMQ', async (run, zk) => {
   expect(await queue.limits()).toEqual({ runningMax: 1, rate: { count: 100, windowMs: 1_000 } })
   const later = new recipes.FifoQueue(zk, '/later', { attemptsMax: 1 })
   await later.put('job')
-  const [stop, refusal] = [new AbortController(), await run('DelayedError', { delayMs: 3_600_000 })]
+  const stop = new AbortController()
+  const refusal = await run('DelayedError', { delayMs: 3_600_000 })
   const isDelayed = until(async () => (await later.jobCounts()).delayed === 1).finally(() => stop.abort())
   await Promise.all([later.process(() => Promise.reject(refusal), { signal: stop.signal }), isDelayed])
 
@@ -118,7 +120,8 @@ testSection('BullMQ', async (run, zk) => {
   expect(done.sort()).toEqual(['keyed', 'plain'])
   expect(await counts()).toMatchObject({ waiting: 0, running: 0, delayed: 0, failed: 0 })
 
-  const [next, sinceMs] = [new recipes.FifoQueue(zk, '/next', { codec: recipes.textCodec }), Date.now()]
+  const next = new recipes.FifoQueue(zk, '/next', { codec: recipes.textCodec })
+  const sinceMs = Date.now()
   await queue.put('first stage')
   const firstDueTimes: number[] = []
   const chain = async (_: string, context: recipes.JobContext): Promise<void> => {

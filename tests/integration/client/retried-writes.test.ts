@@ -55,7 +55,8 @@ test('another member reports the result of each kind of write, and a write that 
 
 test('a client that resumes on a member with a newer snapshot gets the result from the next member', async () => {
   await using ensemble = await startEnsemble(3, { properties: { ...NO_ELECTIONS, forceSnapshotSync: true } })
-  const [leader, [follower = leader]] = [await ensemble.whenReady(), ensemble.followers()]
+  const leader = await ensemble.whenReady()
+  const [follower = leader] = ensemble.followers()
   await using first = await TcpProxy.start(leader.port)
   await using second = await TcpProxy.start(follower.port)
   second.block()
@@ -84,7 +85,8 @@ test('a client that resumes on a member with a newer snapshot gets the result fr
 test('a server without the buffer of recent changes leaves the outcome unknown', async () => {
   await using server = await startServer({ properties: { 'history.resumeSizeInKb': 0 } })
   await using proxy = await TcpProxy.start(server.port)
-  const [zk, reader] = [await client(proxy.address), await client(server.connectString)]
+  const zk = await client(proxy.address)
+  const reader = await client(server.connectString)
   await zk.exists('/')
   proxy.swallowsReplies = true
   const outcome = zk.create('/n-', '', { mode: 'persistent-sequential' }).catch((error: unknown) => error)

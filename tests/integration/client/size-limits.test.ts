@@ -169,7 +169,8 @@ test.each<(zk: ZooKeeper) => Promise<unknown>>([
 
 test('a lock whose create lost its reply leaves no node, although the listing is too large', async () => {
   await using world = await World.start({})
-  const [zk, owner] = [await world.client({ maxReplyBytes: LIMIT }), await world.client()]
+  const zk = await world.client({ maxReplyBytes: LIMIT })
+  const owner = await world.client()
   await owner.create(`/lock/${LARGE}`, '', { withParents: true })
   // The first call's listing ends the connection before the second call has its reply.
   const results = await Promise.allSettled([0, 1].map(() => new recipes.Lock(zk, '/lock').acquire()))

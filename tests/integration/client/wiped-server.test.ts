@@ -12,7 +12,8 @@ import { ServerFixture } from '../server-fixture.ts'
 async function startServer(scheme: string) {
   const directory = mkdtempSync(join(tmpdir(), 'tskeeper-wiped-'))
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }))
-  const [port, dataDir] = [await freePort(), join(directory, 'data')]
+  const port = await freePort()
+  const dataDir = join(directory, 'data')
   const loginFile = join(directory, 'jaas.conf')
   const properties = {
     'java.security.auth.login.config': loginFile,

@@ -73,7 +73,9 @@ test('without a quorum, the message says how to copy the data directory', async 
 
 test('--keep removes only older backups and abandoned downloads, and never a newer backup', async () => {
   await using server = await ServerFixture.start(UNLIMITED)
-  const [future, abandoned, running] = ['backup-29990101T000000.000Z.snap', `.${OLD}.7.part`, `.${OLD}.8.part`]
+  const future = 'backup-29990101T000000.000Z.snap'
+  const abandoned = `.${OLD}.7.part`
+  const running = `.${OLD}.8.part`
   for (const name of [future, abandoned, running, 'backup-by-hand.snap']) writeFileSync(join(directory, name), '')
   utimesSync(join(directory, abandoned), 0, 0)
   const first = JSON.parse((await backUp(server.port, '.', '--keep', '2', '--json')).out)
@@ -223,7 +225,9 @@ test.each([0, 1, 30])('after a loss of all data and %i new nodes, the last good 
   for (let count = 0; count < writes; count++) await writer.create(count === 0 ? '/app' : `/app/${count}`)
   // The zxid and the root's counter pass those of the old history.
   for (let count = 1; count < writes; count++) await writer.create('/probe').then(() => writer.delete('/probe'))
-  const [first, , last] = [await rotate(fresh), await rotate(fresh), await rotate(fresh)]
+  const first = await rotate(fresh)
+  await rotate(fresh)
+  const last = await rotate(fresh)
   expect([good.error, first.error, last.error]).toEqual(['', expect.stringContaining('does not continue the history'), ''])
   expect(readdirSync(directory).map((name) => join(directory, name))).toEqual([good.path, `${good.path}.keep`, last.path])
   // Scripts take the newest file for the last backup.

@@ -30,7 +30,8 @@ const SHAPES: Readonly<Record<string, (index: number) => string>> = {
 
 async function start() {
   const server = await ServerFixture.start({ ...ADMIN, forceSync: 'no', maxClientCnxns: '0' })
-  const [zk, proxy] = [await connect(`127.0.0.1:${server.port}`), await CountingProxy.start(server.port)]
+  const zk = await connect(`127.0.0.1:${server.port}`)
+  const proxy = await CountingProxy.start(server.port)
   const clients: ZooKeeper[] = []
   const run = async (args: readonly string[]): Promise<string> => {
     const environment = new FakeEnvironment({ TSKEEPER_SERVER: proxy.address })
@@ -297,7 +298,8 @@ const RECIPES: readonly (readonly [name: string, use: Use, requests: number, tri
   [
     'the shards of a Partitioner',
     async ({ zk, path, items }) => {
-      const [stop, shards] = [new AbortController(), await items(String)]
+      const stop = new AbortController()
+      const shards = await items(String)
       let count = 0
       const work = (): void => void (++count === shards.length && stop.abort())
       return () => new recipes.Partitioner(zk, path, shards).run(work, { signal: stop.signal })
@@ -399,7 +401,8 @@ test.each([
       ])
       return { requests, bytes: bytesBack + adminBytes }
     }
-    const [few, many] = [await costWith(20), await costWith(1000)]
+    const few = await costWith(20)
+    const many = await costWith(1000)
     expect(many.requests - few.requests).toBeLessThan(FIXED)
     expect(many.bytes).toBeLessThan(3 * few.bytes + 1000 * bytesEach)
   },

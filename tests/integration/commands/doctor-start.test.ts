@@ -207,7 +207,8 @@ test('doctor --config blames a running server only for changed settings, and nob
 })
 
 test("doctor --config only notes a file that Apache's running server may have in its container", async () => {
-  const [directory, port] = [createServerDirectory(), await freePort()]
+  const directory = createServerDirectory()
+  const port = await freePort()
   onTestFinished(() => removeServerDirectory(directory))
   const report = 'Zookeeper version: 3.9.5-0, built on 2026-01-01 00:00 UTC\nZxid: 0x1\nMode: standalone\nNode count: 5\n'
   const apache = createServer((socket) => socket.on('error', () => {}).once('data', () => socket.end(report)))

@@ -234,7 +234,8 @@ test('a pid file with invalid content causes no process to be signalled', async 
 
 test('start-foreground becomes the server process, and stops cleanly on a signal', { timeout: PATIENCE_MS }, async () => {
   const child = launch('zkServer.sh', ['start-foreground', config])
-  const [stdout, stderr] = [collect(child.stdout), collect(child.stderr)]
+  const stdout = collect(child.stdout)
+  const stderr = collect(child.stderr)
   await untilServing(port)
   await until(() => stdout().includes('Serving on port'), 'the server has started')
   expect(existsSync(pidFile)).toBe(false)
@@ -513,7 +514,8 @@ test.each(['start', 'start-foreground'])(
     writeConfig(
       `${await member(1)}${await member(2)}initLimit=10\nsyncLimit=5\nsslQuorum=true\nssl.quorum.clientAuth=none\n${keys}`,
     )
-    const [otherConfig, otherData] = [join(directory, 'other.cfg'), join(directory, 'other')]
+    const otherConfig = join(directory, 'other.cfg')
+    const otherData = join(directory, 'other')
     const lines = readFileSync(config, 'utf8').replace(`clientPort=${port}`, `clientPort=${await freePort()}`)
     writeFileSync(otherConfig, lines.replace(dataDir, otherData))
     for (const [index, folder] of [dataDir, otherData].entries()) {

@@ -211,7 +211,8 @@ test('a line shows sessions and members, and marks a holder without a connection
   await new Lock(holder, '/lock').acquire()
   await waiter.sync('/')
   await lineUp(waiter, '/lock', () => new Lock(waiter, '/lock').acquire())
-  const [first, second] = [hexText(holder.sessionId), hexText(waiter.sessionId)]
+  const first = hexText(holder.sessionId)
+  const second = hexText(waiter.sessionId)
   const shows = (pattern: RegExp) => vi.waitFor(async () => expect((await locks(port, '/lock')).out).toMatch(pattern), PATIENT)
   await shows(new RegExp(`^holds +holder +${first} +127.0.0.1:\\d+ +2 +20.*ago.*\nwaits +- +${second} +127.0.0.1:\\d+ +1 `, 'm'))
   proxy.block()
@@ -237,7 +238,8 @@ test('ACLs hide data, sessions and names in the command and the console, and tex
   await new Lock(zk, '/parts/shards/secret', { data: 'secret' }).acquire()
   await zk.setAcl('/parts/shards', CREATOR_ALL_ACL)
   await new Lock(zk, '/text\u202e', { data: `a\n\u001b[2J${'x'.repeat(300)}` }).acquire()
-  const [text, json] = [await locks(server.port, ''), await locks(server.port, '--json')]
+  const text = await locks(server.port, '')
+  const json = await locks(server.port, '--json')
   expect(text.out).toMatch(/^\/open +lock +\(no permission\).*\n\/text\\u202e +lock +a\\u000a\\u001b\[2Jx{194}… /m)
   expect(text.error).toBe('Left out: /parts/shards, for lack of permission.\n')
   const visitor = await new ConsoleVisitor(server.consoleUrl).signIn()

@@ -16,7 +16,8 @@ import {
   type ServerProcess,
 } from '../../support/server-process.ts'
 
-const [SHARD_COUNT, SHARD_NODES] = [20, 5000]
+const SHARD_COUNT = 20
+const SHARD_NODES = 5000
 
 test('set up, back up, restart all members, find load and growth, replace a member, restore', { timeout: 300_000 }, async () => {
   const directory = createServerDirectory('week')

@@ -72,7 +72,8 @@ function duringQuestion(action: () => Promise<unknown>): void {
 
 test.each([true, false])('no command lists waiting or failed jobs (a worker has run: %s)', async (hasClaims) => {
   const { zk, queue, run, put } = await start()
-  const [ids, failed] = [(await put(JOBS)).map((path) => jobIdOf(path)), await addFailedJobs(zk)]
+  const ids = (await put(JOBS)).map((path) => jobIdOf(path))
+  const failed = await addFailedJobs(zk)
   await (hasClaims ? zk.create(`${QUEUE}/taken`) : zk.delete(`${QUEUE}/receipts`, { recursive: true }))
   const listings = spyOnListings()
   const json = async (line: string) => JSON.parse((await run(`${line} --json`)).out)
@@ -114,7 +115,8 @@ describe.each(['an index', 'the fallback'])('with %s', (route) => {
   test('--empty leaves the jobs that were running, have started or were put since it asked', async () => {
     const { zk, queue, run, put } = await start()
     const paths = await put(JOBS)
-    const [released, started] = [await queue.take(), [paths[1], paths[1200]].map((path) => path ?? '')]
+    const released = await queue.take()
+    const started = [paths[1], paths[1200]].map((path) => path ?? '')
     const kept = [released.path, ...started]
     useRoute()
     duringQuestion(async () => {

@@ -93,7 +93,8 @@ test('queue and the console list the jobs that have been running longest, whatev
   await vi.waitUntil(async () => (await zk.set('/mails', '')).mtime > startedAtMs)
   await Promise.all(Array.from({ length: 52 }, () => queue.put('quick', { priority: 1 }).then(() => queue.take())))
   const { runningJobs } = JSON.parse((await queueCommand(server, '/mails --json')).out)
-  const [id, session] = [/_c_(.{36})/.exec(path)?.[1], hexText(zk.sessionId)]
+  const id = /_c_(.{36})/.exec(path)?.[1]
+  const session = hexText(zk.sessionId)
   expect([runningJobs.length, runningJobs[0]]).toEqual([50, { id, path, session, startedAtMs }])
   expect((await inConsole(server, '/mails')).runningJobs).toEqual(runningJobs)
   const table = new RegExp(`\n\nRUNNING JOB +SESSION +SINCE\n${id}  ${session}  (20.* ago\\)\n)(.*\n){49}and 3 more\n$`)
@@ -359,7 +360,8 @@ test.each([
 test('the console restores no timed pause', async () => {
   await using server = await ServerFixture.start(ADMIN)
   await using zk = await connect(`127.0.0.1:${server.port}`, { auth: [{ scheme: 'digest', auth: LOGIN }] })
-  const [queue, path] = [new FifoQueue(zk, '/mails', { acl: CREATOR_ALL_ACL }), '/mails/_tskeeper_paused_for']
+  const queue = new FifoQueue(zk, '/mails', { acl: CREATOR_ALL_ACL })
+  const path = '/mails/_tskeeper_paused_for'
   await queue.pause({ durationMs: 3_600_000 })
   const { czxid } = (await zk.get(path)).stat
   await queue.resume()
@@ -407,7 +409,9 @@ test.each([
   await zk.create('/mails', '', { acl: [{ perms, scheme: 'auth', id: '' }] })
   await zk.create('/zookeeper/quota/mails/zookeeper_limits', 'count=-1,bytes=-1=;countHardLimit=60', { withParents: true })
   await zk.create('/zookeeper/quota/mails/zookeeper_stats', 'count=1,bytes=0')
-  const [queue, paths, login] = [new FifoQueue(zk, '/mails'), [] as (string | null)[], { TSKEEPER_AUTH: `digest ${LOGIN}` }]
+  const queue = new FifoQueue(zk, '/mails')
+  const paths = [] as (string | null)[]
+  const login = { TSKEEPER_AUTH: `digest ${LOGIN}` }
   await queue.put('first')
   await using _ = isBusy ? await queue.take() : null
   const fill = async (): Promise<unknown> => paths.push(await queue.put('job')) && fill()
@@ -602,7 +606,10 @@ test('queue shows, cancels and runs single jobs, and says why it cannot', async 
   await using zk = await connect(`127.0.0.1:${server.port}`)
   const queue = new DelayQueue(zk, '/mails')
   const put = (data: string, delayMs: number) => queue.put(data, { delayMs }).then((path) => jobIdOf(path) ?? '')
-  const [failed, running, waiting, delayed] = [await put('a', 0), await put('b', 0), await put('c', 0), await put('d', 3_600_000)]
+  const failed = await put('a', 0)
+  const running = await put('b', 0)
+  const waiting = await put('c', 0)
+  const delayed = await put('d', 3_600_000)
   await (await queue.take()).fail({ reason: 'gone' })
   await queue.take()
   for (const [state, id] of Object.entries({ failed, running, waiting, delayed })) {
@@ -778,7 +785,8 @@ test.each(['--requeue all', '--discard JOB'])('queue %s opens nothing for a user
   await using server = await ServerFixture.start()
   await using zk = await connect(`127.0.0.1:${server.port}`, { auth: [{ scheme: 'digest', auth: LOGIN }] })
   const acl = [{ perms: Perm.all & ~Perm.admin, scheme: 'auth', id: '' }]
-  const [queue, login] = [new FifoQueue(zk, '/mails', { acl }), { TSKEEPER_AUTH: `digest ${LOGIN}` }]
+  const queue = new FifoQueue(zk, '/mails', { acl })
+  const login = { TSKEEPER_AUTH: `digest ${LOGIN}` }
   await failJobs(queue, 1)
   const { code, error } = await queueCommand(
     server,

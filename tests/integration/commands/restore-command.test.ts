@@ -103,7 +103,8 @@ test('members that cannot ask each other are compared if they are named', async 
 })
 
 test('a data directory leads to its dataLogDir, but a copy of it does not', async () => {
-  const [dataLogDir, copy] = [join(FOLDER, 'apart-logs'), join(FOLDER, 'apart-copy')]
+  const dataLogDir = join(FOLDER, 'apart-logs')
+  const copy = join(FOLDER, 'apart-copy')
   await using server = await ServerFixture.start({ dataLogDir })
   const dataDir = join(server.directory, 'data')
   cpSync(dataDir, copy, { recursive: true })
@@ -165,7 +166,8 @@ test('refuses a directory without logs, as when --logs was forgotten', async () 
   await using ensemble = await EnsembleFixture.start(3, OPTIONS)
   const leader = await ensemble.whenServing()
   await (await ensemble.connect(leader)).create('/logged')
-  const [logs, snapshots] = [join(FOLDER, 'only-logs'), join(FOLDER, 'only-snapshots')]
+  const logs = join(FOLDER, 'only-logs')
+  const snapshots = join(FOLDER, 'only-snapshots')
   cpSync(ensemble.dataDirectory(leader), logs, { recursive: true, filter: (path) => !/snapshot\.\w+$/.test(path) })
   cpSync(ensemble.dataDirectory(leader), snapshots, { recursive: true, filter: (path) => !/log\.\w+$/.test(path) })
   const forgotten = await restore(snapshots, [ensemble.adminUrl(leader)])

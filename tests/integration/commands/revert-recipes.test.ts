@@ -72,11 +72,9 @@ function record(timeMs: number): string {
 test('the plan says what happens to the jobs of each kind of queue', async () => {
   await using stage = await start()
   const { zk } = stage
-  const [mails, urgent, later] = [
-    new FifoQueue(zk, '/app/mails'),
-    new PriorityQueue(zk, '/app/failed'),
-    new DelayQueue(zk, '/app/eu/later'),
-  ]
+  const mails = new FifoQueue(zk, '/app/mails')
+  const urgent = new PriorityQueue(zk, '/app/failed')
+  const later = new DelayQueue(zk, '/app/eu/later')
   for (const job of 'abcdefg') await mails.put(job)
   for (const _ of 'ab') await (await mails.take()).fail()
   const to = await stage.mistake()
@@ -137,7 +135,8 @@ test('a revert of the parent changes no job, whatever the jobs went through', as
   const queues = [new FifoQueue(zk, '/app/mails'), new FifoQueue(zk, '/app/eu/failed'), new FifoQueue(zk, '/app/config')]
   const work = async (): Promise<void> => {
     for (let step = 0; step < 20; step++) {
-      const [queue, choice] = [queues[Math.floor(random.next() * 3)], Math.floor(random.next() * 9)]
+      const queue = queues[Math.floor(random.next() * 3)]
+      const choice = Math.floor(random.next() * 9)
       if (choice < 3) await queue?.put('job')
       else if (choice === 3) await (await queue?.poll())?.acknowledge()
       else if (choice === 4) await (await queue?.poll())?.fail()
@@ -257,7 +256,8 @@ test('deleted recipes come back without repeating work, and a drained queue stay
   // A container could vanish in the middle of its recursive delete.
   await zk.create('/app/lost')
   const worker = await connect(stage.address)
-  const [lost, drained] = [new FifoQueue(worker, '/app/lost'), new FifoQueue(worker, '/app/drained')]
+  const lost = new FifoQueue(worker, '/app/lost')
+  const drained = new FifoQueue(worker, '/app/drained')
   const counter = new AtomicCounter(worker, '/app/numbers')
   for (const queue of [lost, lost, drained]) await queue.put('job')
   await counter.add(2n)
@@ -304,7 +304,8 @@ test.each([
 ])('no job or number is lost for good from a subtree that was deleted and %s', async (_, newJobs) => {
   await using stage = await start()
   const { zk } = stage
-  const [queue, counter] = [new FifoQueue(zk, '/app/mails'), new AtomicCounter(zk, '/app/numbers')]
+  const queue = new FifoQueue(zk, '/app/mails')
+  const counter = new AtomicCounter(zk, '/app/numbers')
   for (const job of ['finished', 'failed', 'b']) await queue.put(job)
   const running = await queue.take()
   await (await queue.take()).fail()
@@ -483,7 +484,8 @@ test.each([
       await zk.create(`${path}/part`, `${job} part`)
       return path
     }
-    const [finished, waiting] = [await put('finished'), await put('waiting')]
+    const finished = await put('finished')
+    const waiting = await put('waiting')
     const to = await stage.mistake()
     await zk.delete(finished, { recursive: true })
     await zk.set(waiting, 'bad')
@@ -524,7 +526,8 @@ test.each(PREFIXES.flatMap((prefix) => ['/app', '/app/jobs'].map((top) => [prefi
   async (prefix, top) => {
     await using stage = await start()
     const put = producer(stage.zk, prefix)
-    const [finished] = [await put('finished'), await put('waiting')]
+    const finished = await put('finished')
+    await put('waiting')
     const to = await stage.mistake()
     await stage.zk.delete(finished)
     await put('new')
@@ -542,7 +545,8 @@ test.each(PREFIXES)(
     await using stage = await start()
     const { zk } = stage
     const put = producer(zk, prefix)
-    const [first] = [await put('a'), await put('b')]
+    const first = await put('a')
+    await put('b')
     const to = await stage.mistake()
     await put('later')
     await stage.run(['shell', 'deleteall', '/app'])
@@ -725,7 +729,8 @@ test('the plan is short with 200 queues, whether it leaves them out or not', asy
 
 test("a revert changes a queue's limits only if it names the queue, and knows a job whose delay was ended", async () => {
   await using stage = await start()
-  const [mails, idle] = [new DelayQueue(stage.zk, '/app/mails'), new FifoQueue(stage.zk, '/app/idle')]
+  const mails = new DelayQueue(stage.zk, '/app/mails')
+  const idle = new FifoQueue(stage.zk, '/app/idle')
   const path = await mails.put('job', { delayMs: 3_600_000 })
   await mails.setLimits({ runningMax: 1 })
   const to = await stage.mistake()

@@ -230,7 +230,8 @@ test('watch runs its command one at a time, with the data as input, and always f
   await until(() => watch.out.includes('last'))
   await zk.delete('/run')
   expect(await watch.ended).toEqual([9, null])
-  const [runs, warnings] = [watch.out.replace(/Warning.*\n/g, ''), watch.out.match(/sh has failed with exit code 9/g)]
+  const runs = watch.out.replace(/Warning.*\n/g, '')
+  const warnings = watch.out.match(/sh has failed with exit code 9/g)
   expect([runs, warnings?.length]).toEqual(['<true $(echo a)\n>\n<true last\n>\n<false \n>\n', 3])
 })
 

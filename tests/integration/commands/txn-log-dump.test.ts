@@ -104,7 +104,8 @@ test('a missing file and a corrupted one each get their own error', async () => 
 test.each([['-v'], ['-dv'], ['--verbose', '-y'], ['-dump'], ['--']])(
   "Apache's flags %s lead to a dump, and -r does not",
   async (...flags) => {
-    const [dumping, repairing] = [new FakeEnvironment({}, '/'), new FakeEnvironment({}, '/')]
+    const dumping = new FakeEnvironment({}, '/')
+    const repairing = new FakeEnvironment({}, '/')
     await runTxnLogDump([...flags, 'nowhere'], dumping)
     expect(dumping.stderr).toBe("File doesn't exist or not readable: nowhere\n")
     expect(await runTxnLogDump(['-r', ...flags, 'nowhere'], repairing)).toBe(1)

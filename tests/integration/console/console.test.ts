@@ -90,7 +90,8 @@ test('the configured password appears in no log or reply, and wrong guesses are 
 
 test('a console sign-in survives a restart, and ends with a sign-out or a change of console.password', async () => {
   await using server = await ServerFixture.start({ ...ADMIN, 'console.password': 'stripes' })
-  const [staying, leaving] = [new ConsoleVisitor(server.consoleUrl), new ConsoleVisitor(server.consoleUrl)]
+  const staying = new ConsoleVisitor(server.consoleUrl)
+  const leaving = new ConsoleVisitor(server.consoleUrl)
   for (const visitor of [staying, leaving]) await visitor.signIn('stripes')
   await staying.post('identity', { user: 'ops', password: 'secret' })
   await server.restart()
@@ -249,7 +250,8 @@ test('sessions are sorted as requested, with those not connected to this server 
   const gone = await server.connect()
   await gone.create('/gone', '', RawCreateMode.ephemeral)
   gone.destroy()
-  const [older, younger] = [await server.connect(), await server.connect()]
+  const older = await server.connect()
+  const younger = await server.connect()
   for (const path of ['/a', '/b']) await younger.create(path, '', RawCreateMode.ephemeral)
   await older.exists('/a', true)
   const visitor = await new ConsoleVisitor(server.consoleUrl).signIn()

@@ -97,7 +97,9 @@ test('three servers on one host with different ports form an ensemble', async ()
 
 test.runIf(hasManyLoopbackAddresses)('three servers on different addresses with the same ports form an ensemble', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'tskeeper-cluster-'))
-  const [clientPort, quorumPort, electionPort] = [await freePort(), await freePort(), await freePort()]
+  const clientPort = await freePort()
+  const quorumPort = await freePort()
+  const electionPort = await freePort()
   const hosts = ['127.0.0.1', '127.0.0.2', '127.0.0.3']
   const members = hosts.map((host, index) => [`server.${index + 1}`, `${host}:${quorumPort}:${electionPort}`] as const)
   const properties = { tickTime: 500, initLimit: 20, syncLimit: 10 }

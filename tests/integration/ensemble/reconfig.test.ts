@@ -102,7 +102,8 @@ test('A server that learns of a new membership while it opens its client port st
   const logger = ensemble.logger(away)
   const searches = () => logger.linesWith('Looking for a leader').length
   const links = () => logger.linesWith(`Established an election connection with server ${6 - leader - away} at`).length
-  const [searchesBefore, linksBefore] = [searches(), links()]
+  const searchesBefore = searches()
+  const linksBefore = links()
 
   heldPort = ensemble.clientPort(away)
   const starting = ensemble.startServer(away)

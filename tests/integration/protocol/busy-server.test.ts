@@ -76,7 +76,8 @@ afterAll(async () => {
 })
 
 test('turns of the event loop stay short, and all readers advance together', async () => {
-  const [rounds, before] = [20, replies]
+  const rounds = 20
+  const before = replies
   let turns = 0
   for (; replies - before < rounds * READERS; turns++) await nextTurn()
   expect(turns).toBeGreaterThan(rounds)

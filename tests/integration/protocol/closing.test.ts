@@ -201,7 +201,8 @@ test('clients that never close their side do not count toward limits, and their 
     await ended
   }
   // The server cuts off the oldest connections. Their clients notice it at their next write.
-  const [oldest, newest] = [sockets[0], sockets.at(-1)]
+  const oldest = sockets[0]
+  const newest = sockets.at(-1)
   await until(() => {
     newest?.write('x')
     return oldest?.write('x') === false || oldest?.destroyed === true

@@ -28,7 +28,7 @@ import { runCommand } from '../../../packages/cli/src/run-command.ts'
 import { openHistory } from '../../../packages/history/src/history-source.ts'
 import { readJournals } from '../../../packages/history/src/journal-reader.ts'
 import { PastTree } from '../../../packages/history/src/past-tree.ts'
-import { isRepeatedRetry, parseEntryName } from '../../../packages/protocol/src/layouts/queue.ts'
+import { isRepeatedRetry, parseJobName } from '../../../packages/protocol/src/layouts/queue.ts'
 import { idleTake } from '../../../packages/recipes/test/support/queue-routes.ts'
 import { SignOuts } from '../../../packages/server/src/admin/console/sign-outs.ts'
 import { checkDataLocation } from '../../../packages/server/src/config/data-location.ts'
@@ -121,7 +121,8 @@ test.each(WITH_JOURNAL)(
     for (const id of ensemble.ids) cpSync(join(GOLDEN, format, `member-${id}`), ensemble.dataDirectory(id), { recursive: true })
     await Promise.all(ensemble.ids.map((id) => ensemble.startServer(id)))
     await ensemble.whenServing()
-    const [before, after] = [join(GOLDEN, format, 'member-3'), ensemble.dataDirectory(3)]
+    const before = join(GOLDEN, format, 'member-3')
+    const after = ensemble.dataDirectory(3)
     const files = (member: string): string[] =>
       readdirSync(join(member, 'set-aside'), { recursive: true, encoding: 'utf8' }).sort()
     expect(files(after)).toEqual(expect.arrayContaining(files(before)))
@@ -570,7 +571,7 @@ test.each(WITH_LIMITS)('a claim of %s counts toward the stored maximum of runnin
 test.each(WITH_LIMITS)('a job that a handler of %s has given back keeps its delay and its attempt', async (format) => {
   await using server = await startOn(format)
   await using zk = await connect(`${HOST}:${server.port}`)
-  const name = parseEntryName((await zk.children('/callbacks/entries')).join())
+  const name = parseJobName((await zk.children('/callbacks/entries')).join())
   expect(name !== null && isRepeatedRetry(name)).toBe(true)
   const queue = new FifoQueue(zk, '/callbacks')
   expect(await queue.poll()).toBeNull()

@@ -189,7 +189,8 @@ test('wchs, wchc and wchp show who watches what', async () => {
   await client.getChildren('/', true)
   await other.exists('/a', true)
   expect(await ask(server.port, 'wchs')).toBe('2 connections watching 2 paths\nTotal watches:3\n')
-  const [first, second] = [hexText(client.sessionId), hexText(other.sessionId)]
+  const first = hexText(client.sessionId)
+  const second = hexText(other.sessionId)
   expect(await ask(server.port, 'wchc')).toBe(`${first}\n\t/a\n\t/none\n${second}\n\t/a\n\n`)
   expect(await ask(server.port, 'wchp')).toBe(`/a\n\t${first}\n\t${second}\n/none\n\t${first}\n\n`)
   expect(await ask(server.port, 'mntr')).toMatch(/^zk_watch_count\t4$/m)

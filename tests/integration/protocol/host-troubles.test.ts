@@ -94,7 +94,8 @@ function namedPipe() {
 test.runIf(process.platform === 'linux')(
   'connection floods on all ports leave enough descriptors for logs, snapshots and probes',
   async () => {
-    const [secure, admin] = [await freePort(), await freePort()]
+    const secure = await freePort()
+    const admin = await freePort()
     const running = await server(
       {
         ...{
@@ -156,7 +157,8 @@ test.runIf(process.platform === 'linux')(
 test.runIf(process.platform === 'linux')(
   'connection floods on the ports for members leave enough descriptors for logs and snapshots',
   async () => {
-    const [quorum, election] = [await freePort(), await freePort()]
+    const quorum = await freePort()
+    const election = await freePort()
     const dataDir = folder()
     writeFileSync(join(dataDir, 'myid'), '1')
     const member = { dataDir, standaloneEnabled: false, initLimit: 10, syncLimit: 5, 'server.1': `${HOST}:${quorum}:${election}` }
@@ -236,7 +238,8 @@ test(
   'the last lines reach a file before an unexpected exception ends the process',
   async () => {
     const directory = folder()
-    const [fault, log] = [join(directory, 'fault.cjs'), join(directory, 'log')]
+    const fault = join(directory, 'fault.cjs')
+    const log = join(directory, 'log')
     writeFileSync(fault, `process.on('SIGUSR2', () => { throw new Error('planted') })`)
     const running = await server({}, `export NODE_FLAGS='--require ${fault}'; exec > '${log}'`)
     // The first thread may serve clients before the last one listens.

@@ -26,7 +26,8 @@ const PRELOAD = `
 
 test('an idle server starts no thread, and loads about a dozen files', async () => {
   const directory = createServerDirectory('idle')
-  const [preload, report] = [join(directory, 'preload.cjs'), join(directory, 'report.json')]
+  const preload = join(directory, 'preload.cjs')
+  const report = join(directory, 'report.json')
   writeFileSync(preload, PRELOAD)
   const server = await startServer({
     target: 'ours',

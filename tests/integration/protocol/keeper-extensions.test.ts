@@ -13,12 +13,17 @@ import { EnsembleFixture } from '../ensemble-fixture.ts'
 import { ServerFixture } from '../server-fixture.ts'
 
 const ON = { 'keeper.extensions': true }
-const [MARSHALLING, UNIMPLEMENTED, BAD_ARGUMENTS, NO_NODE, NO_AUTH, BAD_VERSION, NODE_EXISTS] = [
-  -5, -6, -8, -101, -102, -103, -110,
-]
+const MARSHALLING = -5
+const UNIMPLEMENTED = -6
+const BAD_ARGUMENTS = -8
+const NO_NODE = -101
+const NO_AUTH = -102
+const BAD_VERSION = -103
+const NODE_EXISTS = -110
 const { ephemeral } = RawCreateMode
 const only = (perms: number) => [{ scheme: 'world', id: 'anyone', perms }]
-const [READ, CREATE] = [1, 4]
+const READ = 1
+const CREATE = 4
 
 async function keeperOf(connecting: ReturnType<ServerFixture['connect']>): Promise<RawKeeper> {
   const keeper = new RawKeeper(await connecting)
@@ -133,7 +138,8 @@ test('lists filter their children, carry Stats and data, and set watches', async
   const [server, keeper] = await start()
   await using _ = server
   await keeper.multi(op.create('/a'), op.create('/a/lasting', 'one'), op.create('/a/brief', 'two', ephemeral))
-  const [stat, brief] = [await keeper.client.exists('/a'), await keeper.client.exists('/a/brief')]
+  const stat = await keeper.client.exists('/a')
+  const brief = await keeper.client.exists('/a/brief')
   expect(await keeper.ask(op.list('/a'))).toEqual({ code: 0, names: ['brief', 'lasting'], stat })
   expect(await keeper.ask(op.list('/a', { filter: 1, watch: true }))).toEqual({ code: 0, names: ['lasting'], stat })
   expect(await keeper.ask(op.listWithData('/a', { filter: 2 }))).toEqual({
@@ -348,7 +354,8 @@ test('under a leader without the setting a member announces nothing, says why, a
     await ensemble.whenServing()
   }
   await moveTo(2)
-  const [marked, plain] = [await keeperOf(ensemble.connect(1)), await ensemble.connect(1)]
+  const marked = await keeperOf(ensemble.connect(1))
+  const plain = await ensemble.connect(1)
   await moveTo(3)
   await expect(marked.ask(op.createIfNotExists('/a'))).rejects.toThrow()
   expect(ensemble.logger(1).text('warn')).toContain("Not announcing Keeper's extensions to ClickHouse, because the leader")

@@ -6,7 +6,10 @@ import { type KeeperPart, type KeeperResult, keeperOps as op, RawKeeper } from '
 import { RawCreateMode } from '../../support/raw-records.ts'
 import { EnsembleFixture } from '../ensemble-fixture.ts'
 
-const [NO_NODE, BAD_VERSION, NODE_EXISTS, SKIPPED] = [-101, -103, -110, -2]
+const NO_NODE = -101
+const BAD_VERSION = -103
+const NODE_EXISTS = -110
+const SKIPPED = -2
 const { ephemeral, ephemeralSequential, persistentSequential } = RawCreateMode
 let ensemble: EnsembleFixture
 

@@ -18,7 +18,8 @@ function startAfterPowerCut(files: WatchedFiles): Promise<ServerFixture> {
 posixTest('a write is acknowledged only after the sync of its log has returned, and never if that fails', async () => {
   const directory = createServerDirectory('syncs')
   await using server = await ServerFixture.start({}, { directory })
-  const [writer, reader] = [await server.connect({ timeoutMs: 20_000 }), await server.connect({ timeoutMs: 20_000 })]
+  const writer = await server.connect({ timeoutMs: 20_000 })
+  const reader = await server.connect({ timeoutMs: 20_000 })
   const { closed } = server
   using files = new WatchedFiles(directory)
   files.isHolding = true

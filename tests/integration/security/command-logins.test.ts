@@ -258,7 +258,8 @@ test('an ensemble with only TLS ports is found from one address, and a guessed p
   const start = async (id: number, adminPort: number, dataDir = temporary()) => {
     writeFileSync(join(dataDir, 'myid'), String(id))
     const path = writeConfig(dataDir, { ...settings, 'admin.serverPort': adminPort })
-    const [runtime, logger] = [nodeRuntime(), silentLogger]
+    const runtime = nodeRuntime()
+    const logger = silentLogger
     const config = loadConfig(path, { disk: runtime.disk, logger, workingDirectory: dataDir, properties: new Map() })
     const server = await startServer(config, { runtime, logger })
     onTestFinished(() => server.stop())

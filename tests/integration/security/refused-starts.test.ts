@@ -66,7 +66,9 @@ test.each<[reason: string, lines: string[], hasRunElsewhere?: boolean]>([
 ])('doctor --config and the start both say "%s" for %j, and change no file', async (reason, lines, hasRunElsewhere) => {
   const directory = createServerDirectory()
   onTestFinished(() => removeServerDirectory(directory))
-  const [path, here, elsewhere] = [join(directory, 'zoo.cfg'), join(directory, 'here'), join(directory, 'elsewhere')]
+  const path = join(directory, 'zoo.cfg')
+  const here = join(directory, 'here')
+  const elsewhere = join(directory, 'elsewhere')
   for (const name of ['here', 'member']) mkdirSync(join(directory, name), { recursive: true })
   writeFileSync(join(directory, 'member/myid'), '1')
   let text = [...BASE, ...lines].join('\n')
@@ -107,7 +109,8 @@ test('a unified port needs no trust store, because it admits clients without a c
 test.runIf(isPosix)('a start through a link to the file finds the record of its data', async () => {
   const directory = createServerDirectory()
   onTestFinished(() => removeServerDirectory(directory))
-  const [path, link] = [join(directory, 'zoo.cfg'), join(directory, 'link.cfg')]
+  const path = join(directory, 'zoo.cfg')
+  const link = join(directory, 'link.cfg')
   writeFileSync(path, `dataDir=./data\nclientPort=${await freePort()}\nclientPortAddress=127.0.0.1\nadmin.enableServer=false`)
   symlinkSync(path, link)
   await start(path, join(directory, 'first'))

@@ -191,7 +191,8 @@ function copyDirectory(disk: MemoryDisk, from: string, to: string): void {
 /** Apache's server and the first release quarantine nothing: after a leader's snapshot or a restore, the old files stay in place. */
 function keepOldFiles(dataDirectory: string): void {
   if (!readdirSync(dataDirectory).includes('set-aside')) return
-  const [live, aside] = [join(dataDirectory, 'version-2'), join(dataDirectory, 'set-aside')]
+  const live = join(dataDirectory, 'version-2')
+  const aside = join(dataDirectory, 'set-aside')
   for (const folder of readdirSync(aside)) {
     const files = join(aside, folder, 'version-2')
     for (const name of readdirSync(files)) if (!readdirSync(live).includes(name)) renameSync(join(files, name), join(live, name))

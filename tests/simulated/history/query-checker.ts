@@ -53,7 +53,8 @@ export class QueryChecker {
   }
 
   async tree(): Promise<void> {
-    const [root, moment] = [this.incidents.pick(ROOTS), this.moment()]
+    const root = this.incidents.pick(ROOTS)
+    const moment = this.moment()
     const outcome = await this.run(['export', '-a', root, ...option('--at', moment)])
     const isAbsent = outcome.stderr.includes('Node does not exist')
     if (!this.isPlain(outcome, moment.isHeld, isAnswered(outcome) || isAbsent)) return
@@ -85,7 +86,8 @@ export class QueryChecker {
     const facts = (node: ModelNode | null | undefined) => (node ? { data: node.data, mzxid: node.stat.mzxid } : null)
     const shownFacts = (node: { data: string; mzxid: string } | null) => node && { data: node.data, mzxid: Number(node.mzxid) }
     const fits = (first: number, second: number): boolean => {
-      const [before, after] = [this.subtree(root, first), this.subtree(root, second)]
+      const before = this.subtree(root, first)
+      const after = this.subtree(root, second)
       const isRight = (each: (typeof shown)[number]): boolean =>
         JSON.stringify([shownFacts(each.before), shownFacts(each.after)]) ===
         JSON.stringify([facts(before[each.path]), facts(after[each.path])])
@@ -213,7 +215,8 @@ export class QueryChecker {
           .map(([path, { data, acl }]) => ({ path, data, acl })),
       )
     expectOneOf(persistent(incidents.lastZxid), moment.zxids.map(persistent))
-    const [old, reverted] = [this.subtree(root, before), this.subtree(root, incidents.lastZxid)]
+    const old = this.subtree(root, before)
+    const reverted = this.subtree(root, incidents.lastZxid)
     const shown = new Set(outcome.stdout.match(/(?<=^[-+~] )\S+/gm))
     expect([...shown].sort(), 'a revert must make exactly the changes that it showed').toEqual(differingPaths(old, reverted))
     for (const queue of QUEUES.filter((path) => isIn(root, path) && incidents.model.at(path) !== null)) {

@@ -2,7 +2,7 @@
 
 import { Lock, type QueueLimits } from '@tskeeper/recipes'
 import { describe, expect, test } from 'vitest'
-import { WorkerLine } from '../../../packages/server/src/queues/worker-line.ts'
+import { WorkerWaitQueue } from '../../../packages/server/src/queues/worker-wait-queue.ts'
 import { patchMethod } from '../../../packages/simulator/src/probe/patch-method.ts'
 import { ROUTES, type Route } from './job-cluster.ts'
 import { type FleetOptions, sleep, WorkerFleet } from './worker-fleet.ts'
@@ -49,7 +49,8 @@ class Trial {
   /** The most later jobs that have started before any job, including one that still waits. */
   get overtakingsMax(): number {
     const started = new Set<number>()
-    let [first, max] = [0, 0]
+    let first = 0
+    let max = 0
     for (const { job } of this.starts) {
       for (started.add(job); started.has(first);) first += 1
       max = Math.max(max, started.size - first)
@@ -171,8 +172,8 @@ test('500 frozen idle workers of three members delay a job by at most 1.2 s', as
 })
 
 test('the frozen workers reveal a planted bug: the line never widens its waves', async () => {
-  const restore = patchMethod(WorkerLine, 'check', (original) => {
-    return function (this: WorkerLine, leastCount: number): unknown {
+  const restore = patchMethod(WorkerWaitQueue, 'check', (original) => {
+    return function (this: WorkerWaitQueue, leastCount: number): unknown {
       return original.call(this, Math.min(leastCount, 1))
     }
   })

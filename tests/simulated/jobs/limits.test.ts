@@ -37,7 +37,9 @@ function checkClaims(transactions: readonly Transaction[]): { atMaximum: number;
   const counts = { atMaximum: 0, atRate: 0, claimCount: 0 }
   /** The sessions that have claimed since the limits changed. The first claim of any other one may have been in flight. */
   let informed: Set<bigint> | null = null
-  let [limits, times, lastMs] = [null as QueueLimits | null, [] as number[], 0]
+  let limits = null as QueueLimits | null
+  let times = [] as number[]
+  let lastMs = 0
   for (const { type, sessionId, changes, timeMs } of transactions) {
     // A step of the clock may add one window.
     if (Math.abs(timeMs - lastMs) > DAY_MS / 2) times = []
@@ -57,7 +59,8 @@ function checkClaims(transactions: readonly Transaction[]): { atMaximum: number;
     const isSpared = informed?.has(sessionId) === false
     informed?.add(sessionId)
     if (isSpared) continue
-    const [runningMax, rate] = [limits?.runningMax ?? 0, limits?.rate?.count ?? 0]
+    const runningMax = limits?.runningMax ?? 0
+    const rate = limits?.rate?.count ?? 0
     times = times.filter((claimedMs) => claimedMs > timeMs - WINDOW_MS)
     if (owners.size > runningMax) throw new Error(`${owners.size} jobs run, above the maximum of ${runningMax}`)
     if (times.length > rate) throw new Error(`${times.length} claims in one window, above the rate of ${rate}`)

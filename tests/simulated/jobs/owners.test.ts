@@ -36,7 +36,8 @@ class Fleet {
   }
 
   start(program: Program): void {
-    const [machine, shutdown] = [this.site.addMachine(this.wallOffsetMs), new AbortController()]
+    const machine = this.site.addMachine(this.wallOffsetMs)
+    const shutdown = new AbortController()
     this.instances.set(machine, shutdown)
     this.site.boot(machine, async (zk) => {
       vi.spyOn(zk.logger, 'warn').mockImplementation((message) => this.warnings.push(message))

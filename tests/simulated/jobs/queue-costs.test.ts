@@ -7,7 +7,10 @@ import { frameSplitter } from '../../support/raw-connection.ts'
 import { ROUTES, type Route } from './job-cluster.ts'
 import { type FleetOptions, LONG_SESSION_MS, sleep, WorkerFleet } from './worker-fleet.ts'
 
-const [LIST, PING, MULTI, EVENT] = [8, 11, 14, -1]
+const LIST = 8
+const PING = 11
+const MULTI = 14
+const EVENT = -1
 const DEFAULT_SESSION_MS = 30_000
 
 /** Splits a stream into the frames that follow the handshake. */
@@ -255,7 +258,8 @@ describe.each(ROUTES)('%s', (route) => {
   test('a put with a key costs few requests and failed transactions among 50 producers', async () => {
     const fleet = await WorkerFleet.start(1, { route })
     await fleet.site.pass(1_000)
-    const [counts, paths] = [countTraffic(fleet), new Set<unknown>()]
+    const counts = countTraffic(fleet)
+    const paths = new Set<unknown>()
     for (let producer = 0; producer < 50; producer++) {
       fleet.site.boot(fleet.site.addMachine(), async (zk) => {
         for (const job of 'abcd') paths.add(await new FifoQueue(zk, '/jobs').put(job, { deduplicationKey: job + producer }))

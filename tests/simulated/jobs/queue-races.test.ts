@@ -54,7 +54,8 @@ class Trial {
   /** Kills the leader, and starts it again. */
   async failOver(): Promise<void> {
     const { leaders } = this.site
-    const [leader, count] = [leaders.at(-1), leaders.length]
+    const leader = leaders.at(-1)
+    const count = leaders.length
     leader?.killProcess()
     await this.until(() => leaders.length > count, 'no leader follows')
     leader?.start()
@@ -84,7 +85,9 @@ function numbers(count: number): string[] {
 
 /** Under `runningMax: 1`, workers return half of their jobs: by `release`, or by closing their session. */
 async function runInOrder(route: Route, seed: number, ending: 'release' | 'close'): Promise<void> {
-  const [trial, jobs, finished] = [new Trial(route, seed), numbers(40), new Set<string>()]
+  const trial = new Trial(route, seed)
+  const jobs = numbers(40)
+  const finished = new Set<string>()
   await trial.prepare((queue) => Promise.all([queue.setLimits({ runningMax: 1 }), ...jobs.map((job) => queue.put(job))]))
   const work = async (zk: ZooKeeper, machine: Machine): Promise<void> => {
     for (const queue = queueOf(zk); ;) {
@@ -113,7 +116,8 @@ async function runInOrder(route: Route, seed: number, ending: 'release' | 'close
 
 /** Producers race for new keys. After each failover they first repeat the keys at the end of a backlog, which is indexed in slices. */
 async function putKeys(route: Route, seed: number): Promise<void> {
-  const [trial, backlog] = [new Trial(route, seed), numbers(600)]
+  const trial = new Trial(route, seed)
+  const backlog = numbers(600)
   const put = (queue: FifoQueue<string>, key: string) => queue.put(key, { deduplicationKey: key })
   await trial.prepare(async (queue) => {
     await Promise.all(backlog.map((job) => queue.put(job)))
@@ -143,7 +147,9 @@ async function putKeys(route: Route, seed: number): Promise<void> {
 
 /** The workers' connections break again and again while their sessions last. */
 async function loseReplies(route: Route, seed: number): Promise<void> {
-  const [trial, jobs, started] = [new Trial(route, seed), numbers(200), [] as string[]]
+  const trial = new Trial(route, seed)
+  const jobs = numbers(200)
+  const started = [] as string[]
   const { site } = trial
   await trial.prepare((queue) => Promise.all(jobs.map((job) => queue.put(job))))
   const machines = trial.addMachines(4)
@@ -174,7 +180,8 @@ test.each(RUNS)('lost replies neither strand a job nor start one twice: %s, seed
 test('a worker leaves the fallback again when a later leader has the extension', async () => {
   const trial = new Trial('changing leaders', FIRST_SEED)
   const { site } = trial
-  let [producer, startedCount] = [null as FifoQueue<string> | null, 0]
+  let producer = null as FifoQueue<string> | null
+  let startedCount = 0
   await trial.prepare(async (queue) => (producer = queue).put('job'))
   let observer!: ZooKeeper
   site.boot(site.addMachine(), (zk) => queueOf((observer = zk)).process(() => void startedCount++))

@@ -26,7 +26,8 @@ async function visit(
   { handler, forMs = 4_000, ...options }: Visit,
 ): Promise<(number | string)[]> {
   const machine = site.addMachine(Math.round(MIDNIGHT_MS + hour * HOUR_MS - WORLD_START_MS - site.world.nowMs))
-  const [seen, stop] = [[] as (number | string)[], new AbortController()]
+  const seen = [] as (number | string)[]
+  const stop = new AbortController()
   let isOver = false
   site.boot(machine, async (zk) => {
     const recordEvent = (period: Period) => seen.push((period.time.getTime() - MIDNIGHT_MS) / HOUR_MS) && handler?.(period, zk)
@@ -44,7 +45,8 @@ async function visit(
 }
 
 test('after an outage, make-up runs every period in order', async () => {
-  const [site, hourly] = [new JobCluster(1), { schedule: HOUR_MS, missed: 'make-up' } as const]
+  const site = new JobCluster(1)
+  const hourly = { schedule: HOUR_MS, missed: 'make-up' } as const
   expect(await visit(site, 0.5, hourly)).toEqual([])
   expect(await visit(site, 100.5, { ...hourly, forMs: 8_000 })).toEqual(Array.from({ length: 100 }, (_, index) => index + 1))
 })
@@ -60,7 +62,8 @@ test.each([HOUR_MS, (after: Date) => (Math.floor(after.getTime() / HOUR_MS) + 1)
 )
 
 test('skip runs only the latest of several periods that are due', async () => {
-  const [site, schedule] = [new JobCluster(1), HOUR_MS / 200]
+  const site = new JobCluster(1)
+  const schedule = HOUR_MS / 200
   await visit(site, 0.001, { schedule })
   expect(await visit(site, 0.016, { schedule })).toEqual([0.015])
 })
@@ -74,7 +77,8 @@ test('a clock that is behind repeats no period, and the instance says why it wai
 })
 
 test('a changed schedule makes up nothing from before the next period of the old one', async () => {
-  const [site, missed] = [new JobCluster(1), 'make-up' as const]
+  const site = new JobCluster(1)
+  const missed = 'make-up' as const
   expect(await visit(site, -SHORTLY, { schedule: 24 * HOUR_MS, missed })).toEqual([0])
   expect(await visit(site, 20 - SHORTLY, { schedule: HOUR_MS, missed })).toEqual([20])
   expect(await visit(site, 49, { schedule: 24 * HOUR_MS, missed })).toEqual([24, 48])
@@ -82,7 +86,8 @@ test('a changed schedule makes up nothing from before the next period of the old
 
 test('a period beyond the limit of timers runs at its time, also if the clock is set forward meanwhile', async () => {
   const site = new JobCluster(1)
-  const [machine, times] = [site.addMachine(), [] as Date[]]
+  const machine = site.addMachine()
+  const times = [] as Date[]
   const date = new Date(WORLD_START_MS + 2 ** 33)
   site.boot(machine, (zk) => {
     const after = vi.spyOn(zk.runtime.timers, 'after')
@@ -185,7 +190,8 @@ test('a schedule with jitter that moves to an earlier hour of today first runs t
 })
 
 test('make-up repeats the first period of a changed schedule if it fails', async () => {
-  const [site, missed] = [new JobCluster(1), 'make-up' as const]
+  const site = new JobCluster(1)
+  const missed = 'make-up' as const
   await visit(site, 0.5, { schedule: 24 * HOUR_MS, missed })
   const handler = vi.fn().mockRejectedValueOnce(new Error('bad luck'))
   expect(await visit(site, 1 - SHORTLY, { schedule: HOUR_MS, missed, handler })).toEqual([1, 1])
@@ -196,7 +202,8 @@ test.each([
   { from: 0.25, to: 0, hour: 1.25 - SHORTLY, periods: [1.25] },
   { from: 0, to: 0.25, hour: 1.5, periods: [1.25] },
 ])('make-up runs a period once if a deploy shifts it: %o', async ({ from, to, hour, periods }) => {
-  const [site, missed] = [new JobCluster(1), 'make-up' as const]
+  const site = new JobCluster(1)
+  const missed = 'make-up' as const
   const shifted = (hours: number) => (after: Date) => (Math.floor(after.getTime() / HOUR_MS - hours) + 1 + hours) * HOUR_MS
   await visit(site, from + 0.01, { schedule: shifted(from), missed })
   expect(await visit(site, hour, { schedule: shifted(to), missed })).toEqual(periods)

@@ -5,7 +5,7 @@ import { TIMED_PAUSE_NODE } from '@tskeeper/protocol/layouts'
 import { FifoQueue, textCodec } from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
 import { ServedQueue } from '../../../packages/server/src/queues/served-queue.ts'
-import { WorkerLine } from '../../../packages/server/src/queues/worker-line.ts'
+import { WorkerWaitQueue } from '../../../packages/server/src/queues/worker-wait-queue.ts'
 import { patchMethod } from '../../../packages/simulator/src/probe/patch-method.ts'
 import { CommittedLog } from './committed-log.ts'
 import { JobCluster, ROUTES, type Route } from './job-cluster.ts'
@@ -23,7 +23,8 @@ const IN_FLIGHT_MS = 100
 const JOB_COUNT = 60
 const WORKER_COUNT = 6
 /** After a few refused claims, a worker waits at least this long before each. */
-const [QUICK_CLAIMS, BACKOFF_MS] = [8, 125]
+const QUICK_CLAIMS = 8
+const BACKOFF_MS = 125
 
 interface Case {
   readonly route: Route
@@ -41,7 +42,8 @@ function queueOf(zk: ZooKeeper): FifoQueue<string> {
 
 async function runPause({ route, isBusy, skewMs, failsOver = false, stepMs = 0 }: Case): Promise<void> {
   const site = new JobCluster(SEED, { route, sessionMs: SESSION_MS })
-  const [{ world }, log] = [site, new CommittedLog(site)]
+  const { world } = site
+  const log = new CommittedLog(site)
   const starts: { readonly atMs: number; readonly zxid: number; readonly isOnFallback: boolean }[] = []
   const addWorker = (offsetMs: number): void => {
     const machine = site.addMachine(offsetMs)
@@ -150,11 +152,11 @@ const BUGS: readonly (readonly [bug: string, violation: RegExp, plant: () => () 
         }
       }),
   ],
-  ['no member wakes its workers at the end', /resumes/, () => patchMethod(WorkerLine, 'setAlarm', () => () => {})],
+  ['no member wakes its workers at the end', /resumes/, () => patchMethod(WorkerWaitQueue, 'setAlarm', () => () => {})],
   [
     'members offer jobs during the pause',
     /writes during the pause/,
-    () => patchMethod(WorkerLine, 'room', () => () => ({ count: 1, waitMs: 0, recent: [] })),
+    () => patchMethod(WorkerWaitQueue, 'room', () => () => ({ count: 1, waitMs: 0, recent: [] })),
   ],
 ]
 

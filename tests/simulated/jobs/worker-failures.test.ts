@@ -252,7 +252,8 @@ describe.each(ROUTES)('%s', (route) => {
         fleet.site.kill(machine)
       }
       await fleet.site.pass(3_000)
-      let [runningCount, peak] = [0, 0]
+      let runningCount = 0
+      let peak = 0
       fleet.addWorker(async (_, __, machine) => {
         peak = Math.max(peak, ++runningCount)
         if (runningCount > fleet.done.size + 1) fleet.site.world.fail(new Error('more suspects run than have succeeded'))
@@ -300,7 +301,8 @@ describe.each(ROUTES)('%s', (route) => {
 
   test("recipeTimeoutMs ends a program's calls in an outage, but a job that finishes meanwhile is acknowledged", async () => {
     const { site } = await WorkerFleet.start(FIRST_SEED, { route })
-    const [machine, events] = [site.addMachine(), [] as string[]]
+    const machine = site.addMachine()
+    const events = [] as string[]
     const program: Parameters<typeof site.boot>[1] = async (zk) => {
       const queue = new FifoQueue(zk, '/jobs')
       for (const path of ['/jobs', '/other']) await new FifoQueue(zk, path).put('job')

@@ -24,7 +24,8 @@ import { World } from '../../../packages/simulator/src/world/world.ts'
 export const EPOCH = 4294967296
 const SERVER_ID = 3
 const PEER_IDS = [1, 2]
-const [QUORUM_PORT, ELECTION_PORT] = [2888, 3888]
+const QUORUM_PORT = 2888
+const ELECTION_PORT = 3888
 const DATA_MAX = 1 << 24
 
 export interface Packet {

@@ -158,7 +158,8 @@ const moves: readonly (readonly [string, (setting: Setting, other: PeerLink) => 
 for (const [where, move] of moves) {
   test(`an observer's report keeps a session alive after its move to ${where}, but does not change its timeout`, async () => {
     const setting = await Setting.start()
-    const [old, other] = [await setting.observe(11), await setting.observe(12)]
+    const old = await setting.observe(11)
+    const other = await setting.observe(12)
     await setting.takeUpOver(old)
     await move(setting, other)
     // A request for leases is a revalidation, too, for session 0.
@@ -181,7 +182,8 @@ for (const [where, move] of moves) {
 
   test(`a request that an observer sends when its session has moved to ${where} does not reach the leader (rule holder-only)`, async () => {
     const setting = await Setting.start()
-    const [old, other] = [await setting.observe(11), await setting.observe(12)]
+    const old = await setting.observe(11)
+    const other = await setting.observe(12)
     await setting.takeUpOver(old)
     old.send([QuorumPacketType.request, -1, request(1, Op.create)])
     await setting.peers.until(() => setting.asked().includes(1))
@@ -198,7 +200,8 @@ for (const [where, move] of moves) {
 
 test('a session that returns to an observer is served again, and an expired one is forgotten', async () => {
   const setting = await Setting.start()
-  const [one, other] = [await setting.observe(11), await setting.observe(12)]
+  const one = await setting.observe(11)
+  const other = await setting.observe(12)
   await setting.takeUpOver(one)
   await setting.takeUpOver(other)
   await setting.takeUpOver(one)

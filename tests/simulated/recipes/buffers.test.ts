@@ -8,7 +8,8 @@ import { RECIPE_TABLE } from '../../support/recipe-table/recipe-table.ts'
 import { PATH, until } from '../../support/recipe-table/roles.ts'
 import { type Program, RecipeFixture } from './recipe-fixture.ts'
 
-const [AT_THE_CALL, LATER] = ['at the call', 'overwritten']
+const AT_THE_CALL = 'at the call'
+const LATER = 'overwritten'
 
 type Store = (zk: ZooKeeper, data: Buffer) => Promise<unknown>
 type Bytes = recipes.Codec<Uint8Array>

@@ -10,7 +10,8 @@ import { parseAst } from 'vitest/node'
 import { TOP } from '../../support/recipe-table/roles.ts'
 import { QUEUE_ROUTES, type QueueRoute, RecipeFixture } from './recipe-fixture.ts'
 
-const [SMALL, LARGE] = [30, 120]
+const SMALL = 30
+const LARGE = 120
 /** A cost that grows with the size would be four times as high. The margin is for binary searches. */
 const GROWTH_MAX = 1.25
 const PATH = `${TOP}/bulk`
@@ -22,7 +23,8 @@ const recipes = await loadCounted()
 
 /** A copy of the recipes that counts `steps`. V8's coverage could count them, but would slow the server and all later tests. */
 async function loadCounted(): Promise<typeof Recipes> {
-  const [require, module] = [createRequire(import.meta.url), { exports: {} }]
+  const require = createRequire(import.meta.url)
+  const module = { exports: {} }
   const input = require.resolve('@tskeeper/recipes')
   const { output } = await build({ input, external: /^@tskeeper\//, tsconfig: false, write: false, output: { format: 'cjs' } })
   const source = output[0].code
@@ -100,7 +102,8 @@ const putWithAcl = (aclOf: (index: number) => Acl[]) =>
 
 const processWith = (options: Recipes.QueueOptions) => async (bulk: Bulk) => {
   await fill(bulk)
-  const [queue, stop] = [new recipes.FifoQueue(bulk.zk, PATH, options), new AbortController()]
+  const queue = new recipes.FifoQueue(bulk.zk, PATH, options)
+  const stop = new AbortController()
   let count = 0
   const handler = () => ++count === bulk.size && stop.abort()
   return (index: number) => index === 0 && queue.process(handler, { concurrency: 8, signal: stop.signal })
@@ -245,7 +248,8 @@ function costsOf(prepare: Use[2], size: number, route: QueueRoute) {
     const all: Bulk['all'] = (call) => Promise.all(Array.from({ length: size }, (_, index) => call(index)))
     const call = await prepare({ zk, size, all, queue: new recipes.FifoQueue(zk, PATH) })
     await zk.exists(TOP)
-    const [zxid, byteCount] = [zk.lastZxid, link.byteCount]
+    const zxid = zk.lastZxid
+    const byteCount = link.byteCount
     let requests = 0
     link.onRequest = () => requests++
     steps = 0
@@ -262,7 +266,8 @@ const USES = [
 ]
 
 test.each(USES)('%s: a call costs no more among many', async (_, transactionsMax, prepare, route) => {
-  const [small, large] = [await costsOf(prepare, SMALL, route), await costsOf(prepare, LARGE, route)]
+  const small = await costsOf(prepare, SMALL, route)
+  const large = await costsOf(prepare, LARGE, route)
   expect(small.steps).toBeGreaterThan(SMALL)
   expect.soft(large.transactions / LARGE, 'transactions of a call').toBeLessThanOrEqual(transactionsMax)
   for (const cost of ['steps', 'requests', 'bytes', 'transactions'] as const)
@@ -273,7 +278,10 @@ test.each([
   ['leader', 1],
   ['fallback', 2],
 ] as const)('with the route %s, a job of a backlog takes %i round trips', async (route, count) => {
-  const [lab, stop, roundTripMs, starts] = [new RecipeFixture(1, route), new AbortController(), 1_000, [] as number[]]
+  const lab = new RecipeFixture(1, route)
+  const stop = new AbortController()
+  const roundTripMs = 1_000
+  const starts = [] as number[]
   await lab.run(async () => {
     const { zk, link } = await lab.start({ sessionTimeoutMs: 60_000 })
     const queue = new recipes.FifoQueue(zk, PATH)
@@ -287,7 +295,8 @@ test.each([
 test.each(QUEUE_ROUTES.flatMap((route) => [key(1), LATER, {}].map((options) => [options, route] as const)))(
   'a put takes no longer if one with %o follows it: %s',
   async (options, route) => {
-    const [lab, roundTripMs] = [new RecipeFixture(1, route), 1_000]
+    const lab = new RecipeFixture(1, route)
+    const roundTripMs = 1_000
     await lab.run(async () => {
       const { zk, link } = await lab.start({ sessionTimeoutMs: 60_000 })
       const queue = new recipes.FifoQueue(zk, PATH)

@@ -41,7 +41,8 @@ export class FaultyLink implements Transport {
   }
 
   connect(target: TransportTarget, handler: TransportHandler): TransportConnection {
-    let [isOpen, hasGreeted] = [true, false]
+    let isOpen = true
+    let hasGreeted = false
     const connection = this.transport.connect(target, {
       onOpen: () => handler.onOpen(),
       onDrain: () => handler.onDrain(),

@@ -16,8 +16,10 @@ export const LIMITS = {
 export function fillAndDrain(queue: Queue, limit: (lab: RecipeFixture) => Promise<void>, route?: QueueRoute): Promise<number> {
   const lab = new RecipeFixture(1, route)
   return lab.run(async () => {
-    const [producer, { zk }] = [await lab.start(), await lab.start()]
-    let [count, done] = [0, 0]
+    const producer = await lab.start()
+    const { zk } = await lab.start()
+    let count = 0
+    let done = 0
     const fill = async (countMax: number): Promise<void> => {
       for (; count < countMax; count++) await queue.put(producer.zk, '.'.repeat(200))
     }

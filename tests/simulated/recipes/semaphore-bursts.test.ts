@@ -37,8 +37,10 @@ async function simulate(seed: number, play: (stage: Stage) => Promise<void>): Pr
     const address = `${serverAddress(1 + (index % 3))}:${CLIENT_PORT}`
     return new ZooKeeper(address, { runtime: { ...runtime, transport }, logger: silentLogger })
   }
-  const [host, clients] = [connect(0), Array.from({ length: CLIENT_COUNT }, (_, index) => connect(index))]
-  const [permitsMax, isKazoo] = [1 + (seed % 3), seed % 2 === 1]
+  const host = connect(0)
+  const clients = Array.from({ length: CLIENT_COUNT }, (_, index) => connect(index))
+  const permitsMax = 1 + (seed % 3)
+  const isKazoo = seed % 2 === 1
   const semaphoreOf = (zk: ZooKeeper, path: string): Semaphore =>
     new Semaphore(zk, path, { permitsMax, layout: isKazoo ? 'kazoo' : 'curator' })
   let isDone = false
@@ -54,7 +56,8 @@ async function simulate(seed: number, play: (stage: Stage) => Promise<void>): Pr
 function burst({ clients, permitsMax, below, semaphoreOf }: Stage, path: string): Promise<number[][]> {
   return Promise.all(
     clients.slice(below(CLIENT_COUNT)).map(async (zk) => {
-      const [order, calls] = [[] as number[], [] as Promise<unknown>[]]
+      const order = [] as number[]
+      const calls = [] as Promise<unknown>[]
       for (let call = 0; call < CALLS_PER_CLIENT; call++) {
         if (below(4) > 0) await sleep(zk, below(40))
         const task = (): Promise<void> => {

@@ -13,7 +13,8 @@ const subscribe = (zk: ZooKeeper) => new recipes.Configuration(zk, PATH, recipes
 test('a registration behind a dead predecessor warns once, and succeeds when that has expired', async () => {
   const lab = new RecipeFixture()
   await lab.run(async () => {
-    const [dead, next] = [await lab.start(), await lab.start()]
+    const dead = await lab.start()
+    const next = await lab.start()
     await register(dead.zk)
     expect(dead.log).toEqual([])
     dead.link.dropsRequests = true

@@ -200,7 +200,8 @@ test('a member that is killed as soon as it has noticed a swap still knows its e
 })
 
 test.each([false, true])('members without a snapshot keep their logs, unless it had nodes (%s)', async (hadNodes) => {
-  const [trio, seed] = [await ThreeVoterEnsemble.start({ tickTime: '500' }), await ThreeVoterEnsemble.start({ tickTime: '500' })]
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '500' })
+  const seed = await ThreeVoterEnsemble.start({ tickTime: '500' })
   const paths: string[] = []
   if (hadNodes) {
     await write(seed, paths)
@@ -249,7 +250,8 @@ test('a member that waits with an incomplete disk leaves a late volume alone, an
 })
 
 test('members with the shorter logs of another installation wait until their records are deleted', async () => {
-  const [trio, other] = [await ThreeVoterEnsemble.start({ tickTime: '500' }), await ThreeVoterEnsemble.start({ tickTime: '500' })]
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '500' })
+  const other = await ThreeVoterEnsemble.start({ tickTime: '500' })
   const paths: string[] = []
   for (let count = 0; count < 3; count++) await write(trio, paths)
   await other.pass(trio.world.nowMs + 1000)

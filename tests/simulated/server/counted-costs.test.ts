@@ -18,7 +18,8 @@ async function write(trio: ThreeVoterEnsemble, client: RawClient): Promise<void>
 /** Counts the calls of all members and the client. */
 async function costOf(trio: ThreeVoterEnsemble, work: () => Promise<void>) {
   const spies = (method: 'beginCall' | 'beginSync') => trio.nodes.map(({ disk }) => vi.spyOn(disk.disk, method))
-  const [calls, syncs] = [spies('beginCall'), spies('beginSync')]
+  const calls = spies('beginCall')
+  const syncs = spies('beginSync')
   const durableWrites = vi.spyOn(MemoryFile.prototype, 'writeDurably')
   const socketWrites = vi.spyOn(VirtualSocket.prototype, 'write')
   await work()

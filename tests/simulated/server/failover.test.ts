@@ -261,7 +261,8 @@ test('a member that needs more than 5 s to catch up keeps its connections', asyn
   const ensemble = await ThreeVoterEnsemble.start(USUAL)
   const { leaderId, followerIds } = ensemble
   const [slowId] = followerIds
-  const [{ old: client }, { old: writer }] = [await ensemble.openSession(slowId, 40_000), await ensemble.openSession(leaderId)]
+  const { old: client } = await ensemble.openSession(slowId, 40_000)
+  const { old: writer } = await ensemble.openSession(leaderId)
   ensemble.network.narrow(serverAddress(leaderId), serverAddress(slowId), 100)
   for (let xid = 1; xid <= 70; xid++) writer.send({ ...create(xid, `/n${xid}`), data: new Uint8Array(10_000) })
   await ensemble.until(() => writer.replies.length === 70)

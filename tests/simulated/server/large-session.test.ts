@@ -104,7 +104,10 @@ test('the check finds an I/O thread that reads between two steps of the deletion
   expect(await firstWrong(20, 2)).not.toBeNull()
 })
 
-/** Ends a large session so slowly that leases would end, and the leader would resign, if followers were silent meanwhile. Returns the longest read of another node, on any member. */
+/**
+ * Ends a large session so slowly that leases would end, and the leader would resign, if followers were silent meanwhile. Returns the
+ * longest read of another node, on any member.
+ */
 async function longestOtherReadMs(threadCount: number): Promise<number> {
   const world = new World(1)
   world.limits = { ...DEFAULT_SCHEDULER_LIMITS, stepsPerTurn: 1, sliceNodes: 8, sliceDelaysMs: [100, 0.5, 0.5] }

@@ -40,7 +40,8 @@ async function ensemble(size: number, properties: Record<string, string> = {}) {
   for (const node of placed.nodes) world.after(0, () => node.start())
   await pass(3000)
   const nodes = ['leader', 'follower'].flatMap((mode) => placed.nodes.filter(({ server }) => server?.mode === mode))
-  const [operators, users] = [nodes.map(connect), nodes.map(connect)]
+  const operators = nodes.map(connect)
+  const users = nodes.map(connect)
   await pass(500)
   lines.length = 0
   const at = (rank: number) => nodes.at(rank) as ServerNode
@@ -54,7 +55,8 @@ async function ensemble(size: number, properties: Record<string, string> = {}) {
     /** A real client with a session of 10 s, and the traffic of its first connection. */
     async observedClient(rank: number) {
       const { network, clientMachine } = placed
-      const [requests, replies] = [new TappedFrameSplitter(), new TappedFrameSplitter()]
+      const requests = new TappedFrameSplitter()
+      const replies = new TappedFrameSplitter()
       const wire = { pingCount: 0, replies: [] as { xid: number; zxid: number; atMs: number }[], closedMs: Infinity }
       network.tap = () => ({
         ...NO_OP_TAP,

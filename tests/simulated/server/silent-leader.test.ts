@@ -425,7 +425,8 @@ test('a leader that is cut off answers no sync, and lets no client resume its se
   const scene = new Scene(11, 3)
   await scene.begin()
   const { leader } = scene
-  const [syncing, moving] = [await scene.connect(leader), await scene.connect(leader)]
+  const syncing = await scene.connect(leader)
+  const moving = await scene.connect(leader)
   syncing.send(sync(1))
   await scene.pass(100)
 

@@ -56,7 +56,9 @@ test.each(['leader', 'follower', 'observer'] as const)(
   async (role) => {
     const { ensemble, network, timeOf, clientAt, partition, ids } = await stage()
     const id = ids[role]
-    const [writer, idle, operator] = [await clientAt(id), await clientAt(id), await clientAt(id)]
+    const writer = await clientAt(id)
+    const idle = await clientAt(id)
+    const operator = await clientAt(id)
     const { server } = idle
     partition(id)
     operator.reconfig({ leaving: [OBSERVER] }).catch(() => {})
@@ -116,7 +118,8 @@ test('a client that was idle since it reconnected leaves a dead server as soon',
 
 test.each(['before', 'after'])('a close %s its client is released ends the session once a short stall is over', async (when) => {
   const { ensemble, network, timeOf, clientAt, partition, ids } = await stage()
-  const [zk, witness] = [await clientAt(ids.follower), await clientAt(ids.leader)]
+  const zk = await clientAt(ids.follower)
+  const witness = await clientAt(ids.leader)
   await timeOf(() => zk.create('/lock', '', { mode: 'ephemeral' }))
   for (const id of [1, 2, 3]) partition(id)
   let isWritten = false
@@ -138,7 +141,8 @@ test.each(['before', 'after'])('a close %s its client is released ends the sessi
 
 test.each([200, 1500])('a paused server ends the session of a close behind a write, with deadlineMs %s', async (deadlineMs) => {
   const { ensemble, timeOf, clientAt, ids } = await stage()
-  const [zk, witness] = [await clientAt(ids.follower), await clientAt(ids.leader)]
+  const zk = await clientAt(ids.follower)
+  const witness = await clientAt(ids.leader)
   await timeOf(() => zk.create('/lock', '', { mode: 'ephemeral' }))
   const { machine } = ensemble.node(ids.follower)
   machine.pause()

@@ -200,7 +200,8 @@ test.each(SEEDS.slice(0, 2).flatMap((seed) => Object.entries(LEADER_ENDS).map(([
     const inMode = (mode: string) => nodes.filter(({ server }) => server?.mode === mode).at(-1) as ServerNode
     for (const node of nodes) world.after(0, () => node.start())
     await pass(3000)
-    const [leader, slow] = [inMode('leader'), inMode('follower')]
+    const leader = inMode('leader')
+    const slow = inMode('follower')
     Object.assign(slow.disk.pace, { syncMinMs: 2000, syncMaxMs: 2000 })
     const client = new RawClient(network, clientMachine, 1, 0n, [], 40_000)
     await pass(12_000)

@@ -20,7 +20,8 @@ function blockFor(machine: ServerNode['machine'], durationMs: number): void {
 
 function blockInSyncs({ machine, disk: { disk } }: ServerNode, syncMs: number): void {
   const block = () => blockFor(machine, syncMs)
-  const [syncDirectory, open] = [disk.syncDirectory.bind(disk), disk.open.bind(disk)]
+  const syncDirectory = disk.syncDirectory.bind(disk)
+  const open = disk.open.bind(disk)
   disk.syncDirectory = (path) => {
     block()
     syncDirectory(path)

@@ -64,7 +64,8 @@ class Pair {
   }
 
   cut(): void {
-    const [one, other] = [serverAddress(1), serverAddress(2)]
+    const one = serverAddress(1)
+    const other = serverAddress(2)
     this.network.cut(one, other)
     this.network.cut(other, one)
   }

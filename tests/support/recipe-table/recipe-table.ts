@@ -251,7 +251,8 @@ export const RECIPE_TABLE: Readonly<Record<string, RecipeRow>> = {
   },
   MultiLock: {
     use: async (zk) => {
-      const [first, second] = [recipes.MultiLock.of(zk, ['/a', '/b']), recipes.MultiLock.of(zk, ['/b', '/c'])]
+      const first = recipes.MultiLock.of(zk, ['/a', '/b'])
+      const second = recipes.MultiLock.of(zk, ['/b', '/c'])
       const lease = await first.acquire()
       expect(await second.tryAcquire()).toBe(null)
       const waiting = second.acquire()
@@ -297,7 +298,8 @@ export const RECIPE_TABLE: Readonly<Record<string, RecipeRow>> = {
   },
   Partitioner: {
     use: async (zk) => {
-      const [stop, owned] = [new AbortController(), new Set<string>()]
+      const stop = new AbortController()
+      const owned = new Set<string>()
       const work = (shard: string): void => void (owned.add(shard).size === 2 && stop.abort())
       await new recipes.Partitioner(zk, PATH, ['a', 'b']).run(work, { signal: stop.signal })
       expect(owned).toEqual(new Set(['a', 'b']))
@@ -378,7 +380,8 @@ export const RECIPE_TABLE: Readonly<Record<string, RecipeRow>> = {
   },
   ScheduledJob: {
     use: async (zk) => {
-      const [stop, times] = [new AbortController(), [] as number[]]
+      const stop = new AbortController()
+      const times = [] as number[]
       const job = new recipes.ScheduledJob(zk, PATH, { schedule: 10, missed: 'make-up' })
       await job.run(({ time }) => times.push(time.getTime()) === 3 && stop.abort(), { signal: stop.signal })
       expect(times.map((time) => time - (times[0] ?? 0))).toEqual([0, 10, 20])
@@ -464,7 +467,8 @@ export const RECIPE_TABLE: Readonly<Record<string, RecipeRow>> = {
     roles: {
       caller: caller(({ zk, wait }) => {
         const ids = new recipes.UniqueIds(zk, PATH)
-        let [before, last] = [-2, -1]
+        let before = -2
+        let last = -1
         return { work: async () => ([before, last] = [last, Number(await ids.nextNumber(wait))]), isRight: () => last > before }
       }),
     },

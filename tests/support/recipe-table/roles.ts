@@ -263,7 +263,8 @@ export function adder(make: (stage: RoleContext) => () => Promise<unknown>): Rol
     async open(stage) {
       const read = async (): Promise<number> => Number((await stage.other.getOrNull(PATH))?.text() ?? 0)
       const add = make(stage)
-      let [least, uncertain] = [await read(), 0]
+      let least = await read()
+      let uncertain = 0
       return {
         work: () =>
           add().then(

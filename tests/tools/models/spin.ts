@@ -27,7 +27,9 @@ export interface Verdict {
 
 const mustFail = ({ rule, isGap = false }: Search): boolean => rule !== null || isGap
 
-/** Reads the lines `// check:`, `// nightly:`, `// rule:` and `// gap:` of a model. Throws for a malformed line, or if there is no check. */
+/**
+ * Reads the lines `// check:`, `// nightly:`, `// rule:` and `// gap:` of a model. Throws for a malformed line, or if there is no check.
+ */
 export function searchesOf(source: string): Search[] {
   const searches = [...source.matchAll(/^\/\/ (check|nightly|rule|gap):(.*)$/gm)].map(([line, kind, rest = '']): Search => {
     const flags = rest.split(/\s+/).filter((word) => word !== '')

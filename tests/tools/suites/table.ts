@@ -59,8 +59,8 @@ const LIMITS = 'model,limits,silent'
 const NIGHTLY_TOOLS = 'our-shell,zk-cli,snapshot-tools,oracle,locks-command'
 
 /**
- * Every change must pass all of these. Seeds and counts bound them, not minutes, so that a failure repeats. With `npm run test:all` they must
- * stay under 60 minutes on two slow cores: if they do not, lower a count, and keep every kind of check.
+ * Every change must pass all of these. Seeds and counts bound them, not minutes, so that a failure repeats. With `npm run test:all` they
+ * must stay under 60 minutes on two slow cores: if they do not, lower a count, and keep every kind of check.
  */
 export const CHANGE_SUITES: readonly ChangeSuite[] = [
   {

@@ -57,8 +57,8 @@ interface Lane {
  * Writes continuously while servers stop and start. Each session has its own node, whose version shows which writes were applied:
  * all acknowledged ones, and possibly some unanswered ones, in order.
  *
- * It pipelines writes and measures the longest gap of the whole ensemble. The benchmark `failover` has another load, because it measures the
- * delay of single writes with their retries, also on etcd.
+ * It pipelines writes and measures the longest gap of the whole ensemble. The benchmark `failover` has another load, because it measures
+ * the delay of single writes with their retries, also on etcd.
  */
 export class FailoverLoad implements SessionHandler {
   private readonly transport: Transport

@@ -19,7 +19,9 @@ interface Worker {
 
 export async function worker(address: QueueAddress): Promise<Worker> {
   const queue = await openQueue(address)
-  let [stop, jobs, working] = [new AbortController(), [] as JobRecord[], Promise.resolve()]
+  let stop = new AbortController()
+  let jobs = [] as JobRecord[]
+  let working = Promise.resolve()
   return {
     start(handlerMs) {
       ;[stop, jobs] = [new AbortController(), []]
@@ -67,7 +69,8 @@ interface Probe {
 /** Reads or writes one node in a loop, as a client that has nothing to do with the queue. */
 export async function probe(address: string, path: string, kind: 'read' | 'write'): Promise<Probe> {
   const zk = await connect(address)
-  let [waitingSinceMs, longestMs] = [Number.POSITIVE_INFINITY, 0]
+  let waitingSinceMs = Number.POSITIVE_INFINITY
+  let longestMs = 0
   const repeat = async (): Promise<never> => {
     for (; ; await sleep(PROBE_PAUSE_MS)) {
       waitingSinceMs = Math.min(waitingSinceMs, performance.now())

@@ -82,7 +82,8 @@ export async function printLockRates({ port, groupIds }: Server, repeats: number
   ]
   console.log(`| ${heads.join(' | ')} |\n${'|---'.repeat(heads.length)}|`)
   for (const row of ROWS) {
-    const [ours, theirs]: [Run[], Run[]] = [[], []]
+    const ours: Run[] = []
+    const theirs: Run[] = []
     for (let count = 0; count < WARM_UP_RUNS + repeats; count++) {
       ours.push(await run(row, library))
       if (redis !== null && row.isLine !== true) theirs.push(await run(row, redis))
@@ -95,7 +96,9 @@ export async function printLockRates({ port, groupIds }: Server, repeats: number
 
 /** The clock starts after as many steps as there are loops, and stops before the first loop ends. */
 async function run({ loops, step }: Row, library: Library): Promise<Run> {
-  let [steps, beganMs, beganCpuUs] = [-loops, Number.POSITIVE_INFINITY, 0]
+  let steps = -loops
+  let beganMs = Number.POSITIVE_INFINITY
+  let beganCpuUs = 0
   let result: Run | undefined
   const repeat = async (loop: number): Promise<Run> => {
     while (result === undefined) {
@@ -146,7 +149,8 @@ function ourLibrary(zk: ZooKeeper, serverIds: readonly number[]): Library {
 
 function redisLibrary({ port, groupIds, folder }: Peer): Library & Disposable {
   const load = createRequire(join(resolve(folder), 'index.js'))
-  const [{ Redis }, { Mutex }] = [load('ioredis'), load('redis-semaphore')]
+  const { Redis } = load('ioredis')
+  const { Mutex } = load('redis-semaphore')
   const redis = new Redis(port, '127.0.0.1')
   return {
     serverIds: groupIds,

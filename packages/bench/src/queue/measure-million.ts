@@ -12,7 +12,9 @@ import { CheckedQueue, TIMEOUT_MS, until } from './checked-queue.ts'
 import { ClientProcess } from './client-process.ts'
 
 const COMMAND = fileURLToPath(new URL('../../../../dist/bundle/main.js', import.meta.url))
-const [QUEUE_NAME, QUEUE_PATH, PROBE_PATH] = ['million', '/million', '/probe']
+const QUEUE_NAME = 'million'
+const QUEUE_PATH = '/million'
+const PROBE_PATH = '/probe'
 const WORKERS = 3
 /** Slow jobs keep the backlog near its size until the last step. */
 const HANDLER_MS = 200
@@ -64,7 +66,8 @@ export async function measureMillion(ensemble: MeasuredEnsemble, jobCount: numbe
   const untilAllWork = () => checked.untilProgress((counts) => counts.every((count) => count >= PROOF_JOBS))
   const deadline = { deadlineMs: TIMEOUT_MS }
 
-  let [id, payload] = ['', '']
+  let id = ''
+  let payload = ''
   await step(`put ${jobCount.toLocaleString('en')} jobs`, async () => {
     ;[id, payload] = (await checked.fillTo(jobCount)) ?? [id, payload]
   })

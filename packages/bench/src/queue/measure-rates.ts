@@ -46,7 +46,8 @@ export function workerLoad(count: number, { backlog, handlerMs }: { backlog: num
     const run = async (): Promise<Run> => {
       // The backlog must cover the jobs that the workers have run but not reported yet.
       await queue.fillTo(Math.max(backlog, count * REPORTED_JOBS) + leadJobs + RUN_JOBS)
-      let [begin, end] = [sample(ids), sample(ids)]
+      let begin = sample(ids)
+      let end = sample(ids)
       const finished = queue.untilProgress((jobCounts) => {
         const total = sum(jobCounts)
         if (total === leadJobs) begin = sample(ids)
@@ -70,7 +71,8 @@ export function producerLoad(count: number, { backlog, hasKeys }: { backlog: num
     const share = Math.ceil(RUN_JOBS / count)
     const run = async (): Promise<Run> => {
       await queue.fillTo(backlog)
-      const [first, begin] = [queue.takeNumbers(count * share), sample(ids)]
+      const first = queue.takeNumbers(count * share)
+      const begin = sample(ids)
       await Promise.all(producers.map((producer, index) => producer.call('put', first + index * share, share, hasKeys)))
       const end = sample(ids)
       for (const producer of producers) queue.ledger.recordPuts(await producer.call('jobs'))

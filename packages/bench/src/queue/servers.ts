@@ -28,7 +28,8 @@ export async function startEnsemble(stack: AsyncDisposableStack, scratch: string
 }
 
 export async function startRedis(stack: AsyncDisposableStack, scratch: string): Promise<ServerUnderLoad & { port: number }> {
-  const [port, directory] = [await freePort(), mkdtempSync(join(scratch, 'redis-'))]
+  const port = await freePort()
+  const directory = mkdtempSync(join(scratch, 'redis-'))
   const settings = `--bind ${LOOPBACK_HOST} --port ${port} --appendonly yes --appendfsync always`.split(' ')
   const command = ['redis-server', ...settings, '--save', '']
   const redis = new LoggedProcess({ command, directory, logPath: join(directory, 'redis.log') })

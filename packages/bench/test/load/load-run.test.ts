@@ -103,7 +103,8 @@ describe('against a correct server', () => {
 
   test('an open loop times reads and writes separately', async () => {
     const { outcome } = await run({}, '--workload', 'mix', '--read-share', '0.8', '--window', '2', '--rate', '50000')
-    const [reads = 0, writes = 0] = [outcome.mixedUs?.reads.count, outcome.mixedUs?.writes.count]
+    const reads = outcome.mixedUs?.reads.count ?? 0
+    const writes = outcome.mixedUs?.writes.count ?? 0
     expect(reads + writes).toBe(200)
     expect(reads).toBeGreaterThan(2 * writes)
   })

@@ -134,7 +134,8 @@ function isTerminal(descriptor: number): boolean {
 
 function isSameFile(one: number, other: number): boolean {
   try {
-    const [first, second] = [fstatSync(one), fstatSync(other)]
+    const first = fstatSync(one)
+    const second = fstatSync(other)
     return first.dev === second.dev && first.ino === second.ino
   } catch {
     // One of the descriptors is closed.

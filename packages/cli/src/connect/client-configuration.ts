@@ -104,8 +104,8 @@ export class ClientConfiguration {
   }
 
   /**
-   * Whether sessions use TLS; null if no setting says. Without `zookeeper.client.secure`, any TLS key of the client's own turns it on. Unlike
-   * Java, this rejects invalid values, so that a typo cannot send passwords in plain text.
+   * Whether sessions use TLS; null if no setting says. Without `zookeeper.client.secure`, any TLS key of the client's own turns it on.
+   * Unlike Java, this rejects invalid values, so that a typo cannot send passwords in plain text.
    */
   isSecure(): boolean | null {
     const word = this.properties.get(SECURE)?.toLowerCase()
@@ -270,7 +270,8 @@ export class ClientConfiguration {
     const { environment } = this
     const list = (key: string): string[] => this.text(key).match(/[^\s,]+/g) ?? []
     const versionKey = this.text(`${SSL}enabledProtocols`) ? `${SSL}enabledProtocols` : `${SSL}protocol`
-    const [versions, suites] = [list(versionKey), list(`${SSL}ciphersuites`)]
+    const versions = list(versionKey)
+    const suites = list(`${SSL}ciphersuites`)
     if (versions.length === 0 && suites.length === 0) return {}
     const { excludesTls13, opensslCiphers } = await import('@tskeeper/server/internal/tools')
     const tls = process.getBuiltinModule('node:tls')
@@ -278,7 +279,8 @@ export class ClientConfiguration {
     const ciphers = opensslCiphers(suites).filter(isKnown)
     if (suites.length > 0 && ciphers.length === 0)
       throw configurationError(`${SSL}ciphersuites=${suites.join()} has no known suite, such as TLS_AES_256_GCM_SHA384`)
-    const [has12, has13] = [versions.includes('TLSv1.2'), versions.includes('TLSv1.3')]
+    const has12 = versions.includes('TLSv1.2')
+    const has13 = versions.includes('TLSv1.3')
     if (!has12 && !has13 && versions.some((version) => version !== 'TLS'))
       environment.error(`${versionKey}=${versions.join()} has no effect: write TLSv1.2, TLSv1.3 or both\n`)
     const isOnly13 = has13 && !has12

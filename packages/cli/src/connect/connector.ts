@@ -138,7 +138,8 @@ export class Connector extends ConnectSettings implements AdminConnector {
     if (login.includes('\uFFFD')) throw new CommandError(`${loginSource} is not UTF-8. Convert it, for example with iconv`)
     if (/(?![\t\x80-\x9f])\p{Cc}/u.test(login))
       throw new CommandError(`${loginSource} has a line break or another control character, which HTTP cannot carry`)
-    // Send Latin-1, which Apache's admin server reads, unless the text does not fit or the server would misread it as UTF-8. Then send UTF-8.
+    // Send Latin-1, which Apache's admin server reads, unless the text does not fit or the server would misread it as UTF-8. Then send
+    // UTF-8.
     return isBeyondLatin1(login) || isUtf8(Buffer.from(login, 'latin1')) ? Buffer.from(login).toString('latin1') : login
   }
 

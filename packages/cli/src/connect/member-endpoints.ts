@@ -1,5 +1,5 @@
-// Reads the addresses that the user named, and guesses the client and admin ports of the members, from the defaults or from members whose ports are known. The membership does
-// not list admin ports, and only servers of this release announce theirs.
+// Reads the addresses that the user named, and guesses the client and admin ports of the members, from the defaults or from members whose
+// ports are known. The membership does not list admin ports, and only servers of this release announce theirs.
 
 import { addressText } from '@tskeeper/protocol/basics'
 import type { ServerConfig } from '@tskeeper/server/internal/config/index'

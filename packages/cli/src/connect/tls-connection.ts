@@ -93,7 +93,8 @@ export function tlsRefusalAdvice({ certificate }: TlsOptions): string {
 
 function whyOutdated(chain: readonly (string | Uint8Array)[]): string | null {
   for (const { subject, validFrom, validTo } of chain.map((each) => new X509Certificate(each))) {
-    const [from, to] = [new Date(validFrom), new Date(validTo)]
+    const from = new Date(validFrom)
+    const to = new Date(validTo)
     if (to.getTime() < Date.now()) return `${nameText(subject)} expired at ${to.toISOString()}. Renew it`
     if (from.getTime() > Date.now()) return `${nameText(subject)} is not valid before ${from.toISOString()}. Check the clocks`
   }

@@ -133,7 +133,8 @@ function addServers(variables: ContainerEnvVariables, { settings, lines }: Conta
 /** Without a trust store the server would trust every public authority, so both stores are required. */
 function storeRows(prefix: string, keyPrefix: string, variables: ContainerEnvVariables): EnvToConfigMapping[] {
   return ['keyStore', 'trustStore'].flatMap((store): EnvToConfigMapping[] => {
-    const [name, key] = [`${prefix}_${store.toUpperCase()}`, `${keyPrefix}.${store}`]
+    const name = `${prefix}_${store.toUpperCase()}`
+    const key = `${keyPrefix}.${store}`
     if (variables.peek(`${name}_FILE`) === null) throw new CommandError(`${prefix}_ENABLE needs ${name}_FILE, which is not set.`)
     return [
       [`${name}_FILE`, `${key}.location`],
@@ -184,7 +185,8 @@ function hasOwnLoginFile(variables: ContainerEnvVariables): boolean {
 }
 
 function usersSection(section: string, prefix: string, variables: ContainerEnvVariables): string {
-  const [users, passwords] = [listOf(`${prefix}_USERS`, variables), listOf(`${prefix}_PASSWORDS`, variables)]
+  const users = listOf(`${prefix}_USERS`, variables)
+  const passwords = listOf(`${prefix}_PASSWORDS`, variables)
   if (users.length === 0 || users.length !== passwords.length)
     throw new CommandError(
       `${prefix}_USERS has ${users.length} items and ${prefix}_PASSWORDS has ${passwords.length}: give at least one user, and one password for each. Separate the items with commas, semicolons or spaces.`,
@@ -197,7 +199,8 @@ function usersSection(section: string, prefix: string, variables: ContainerEnvVa
 }
 
 function loginSection(section: string, prefix: string, variables: ContainerEnvVariables): string {
-  const [user, password] = [variables.line(`${prefix}_USER`), variables.line(`${prefix}_PASSWORD`)]
+  const user = variables.line(`${prefix}_USER`)
+  const password = variables.line(`${prefix}_PASSWORD`)
   if (user === null || password === null) throw new CommandError(`Set both ${prefix}_USER and ${prefix}_PASSWORD.`)
   return formatSection(section, [
     ['username', user],

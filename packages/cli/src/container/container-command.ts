@@ -239,7 +239,9 @@ function hiddenMembersError(
   )
 }
 
-/** The configuration that the server will load; null if it is invalid. `id` stands in for `myid`, which is written only after the checks. */
+/**
+ * The configuration that the server will load; null if it is invalid. `id` stands in for `myid`, which is written only after the checks.
+ */
 function previewConfig(path: string, id: string, flags: string): ServerConfig | null {
   const isFutureId = (file: string): boolean => file.endsWith('/myid') && !existsSync(file)
   const disk = new (class extends NodeDisk {

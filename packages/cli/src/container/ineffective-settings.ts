@@ -59,7 +59,8 @@ export function ineffectiveSettings(
     // The user's zoo.cfg may have its own trust store or JAAS file.
     if (entry.type === 'path' && valueOf(key) !== '') return false
     if (isInForce(entry, value, valueOf(key))) return false
-    // A standalone server has no use for a protection between members, but whoever asks for one has mounted the wrong file, or will add members.
+    // A standalone server has no use for a protection between members, but whoever asks for one has mounted the wrong file, or will add
+    // members.
     if (config === null || (!config.isDistributed && /^(sslQuorum$|quorum\.)/.test(entry.key))) return true
     return isProtectionLacking(entry, value, { effective }, config)
   }

@@ -92,7 +92,8 @@ export function isPinnedAddress(
     )
     .map(({ host }) => host)
   const partsOf = (text: string): string[] => (bound.includes(text) ? [text] : (text.match(/(?<=\[)[^\]]+|[^:;|[\]]+/g) ?? []))
-  const [theirs, ours] = [partsOf(values.theirs), partsOf(values.ours)]
+  const theirs = partsOf(values.theirs)
+  const ours = partsOf(values.ours)
   return (
     bound.length > 0 &&
     theirs.length === ours.length &&

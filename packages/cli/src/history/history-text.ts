@@ -63,8 +63,8 @@ export function nodeOriginText({ created, changed }: NodeOrigin): string {
 }
 
 /**
- * `0x1000a4f7b1c0000   from 2026-12-22 12:59:58.900 to 2026-12-22 14:03:07.120 (1 h 3 min), expired; time-out 30 s`, and a line for each of the
- * last connections.
+ * `0x1000a4f7b1c0000   from 2026-12-22 12:59:58.900 to 2026-12-22 14:03:07.120 (1 h 3 min), expired; time-out 30 s`,
+ * and a line for each of the last connections.
  */
 export function sessionText(session: SessionLife, clients: readonly SessionClient[], hasGaps: boolean): string {
   const { id, beganMs, timeoutMs, endedMs, ending } = session

@@ -102,7 +102,8 @@ async function compareTrees(
   // Below a node that is unreadable at either moment, nodes are unknown rather than absent. Parents sort before their children.
   const unknown = new Set<string>()
   for (const path of [...new Set([...nodes.from.keys(), ...nodes.to.keys(), ...denied])].sort()) {
-    const [before = null, after = null] = [nodes.from.get(path), nodes.to.get(path)]
+    const before = nodes.from.get(path) ?? null
+    const after = nodes.to.get(path) ?? null
     if (path !== top && unknown.has(parentPath(path))) unknown.add(path)
     else if (denied.has(path)) {
       unknown.add(path)

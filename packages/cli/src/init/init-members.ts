@@ -24,7 +24,10 @@ export const PORT_MAX = 65_535
 export const MEMBER_ID_MAX = 254
 const MEMBER = /^(\[[\da-f:.]+\]|\w[\w.-]{0,252})((?::\d+)?|(?::\d+){4})$/
 
-/** Throws a `CommandError` for a list with which no ensemble could start. `formerPorts` are the defaults for a member that has its own machine. */
+/**
+ * Throws a `CommandError` for a list with which no ensemble could start. `formerPorts` are the defaults for a member that has its own
+ * machine.
+ */
 export function parseMembersOption(
   texts: readonly string[],
   formerPorts: readonly (number | undefined)[] = [],

@@ -17,7 +17,9 @@ export interface ExitStatus {
 }
 
 /** The indexes of the shared `Atomics` cells. One thread sets each cell once, in this order, and the other thread waits for it. */
-const [MAY_START, PID, MAY_REAP] = [0, 1, 2]
+const MAY_START = 0
+const PID = 1
+const MAY_REAP = 2
 const NO_PID = -1
 const SIGNAL_MASK = 0x7f
 

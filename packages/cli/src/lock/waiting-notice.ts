@@ -28,7 +28,8 @@ export function withWaitingNotice<T>(
 }
 
 async function follow(client: ZooKeeper, path: string, environment: Environment, signal: AbortSignal): Promise<void> {
-  let [named, delayMs] = ['', FIRST_MS]
+  let named = ''
+  let delayMs = FIRST_MS
   for (; ; delayMs = REPEAT_MS) {
     await setTimeout(delayMs, undefined, { signal })
     // While the same node holds the lock, a long wait queue need not be listed again.

@@ -37,7 +37,9 @@ export async function cancelOrRunNow(
   values: JobOptions,
   environment: Environment,
 ): Promise<number> {
-  const [queue, done, problems] = [new DelayQueue(client, path), [] as string[], [] as string[]]
+  const queue = new DelayQueue(client, path)
+  const done = [] as string[]
+  const problems = [] as string[]
   const change = async (handle: string): Promise<unknown> => {
     const job = selectorOf(handle)
     const found = await queue.job(job)
@@ -112,7 +114,8 @@ async function withProgress(
   change: (progress: JobProgress) => Promise<void>,
 ): Promise<void> {
   const ids: string[] = []
-  let [count, isRefused] = [0, false]
+  let count = 0
+  let isRefused = false
   const onChanged = (id: string): void => {
     if (values.json) ids.push(id)
     if (++count % PROGRESS_JOBS === 0) environment.progress?.(`${count} jobs ${verb}`)

@@ -21,7 +21,9 @@ export async function printJobPage(queue: DelayQueue, request: JobPageRequest, e
   const { state, limit, after, isJson } = request
   // Delayed until the listing has succeeded, so that a refusal leaves no broken JSON.
   const head = `${shownText(JSON.stringify({ path: queue.path, state })).slice(0, -1)},"jobs":[`
-  let [count, last, next] = [0, '', null as string | null]
+  let count = 0
+  let last = ''
+  let next = null as string | null
   // One more job shows whether there is another page.
   for await (const job of queue.jobs(state, { limit: limit + 1, after })) {
     if (count === limit) next = last

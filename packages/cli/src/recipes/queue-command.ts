@@ -13,7 +13,7 @@ import {
   LIMIT_MAX,
   LIMITS_NODE,
   PAUSE_NODE,
-  parseEntryName,
+  parseJobName,
   TIMED_PAUSE_NODE,
   WINDOW_MS_MAX,
 } from '@tskeeper/protocol/layouts'
@@ -113,7 +113,9 @@ export async function runQueue(args: readonly string[], environment: Environment
   const actions = ACTIONS.filter((name) => values[name] !== undefined).map((name) => `--${name}`)
   if (actions.length > 1 && actions.join(' ') !== '--running-max --rate')
     throw new CommandError(`Give only one of ${actions.slice(0, -1).join(', ')} and ${actions.at(-1)}`)
-  const [page, limits, durationMs] = [pageRequestOf(values), limitsOf(values), pauseDurationOf(values)]
+  const page = pageRequestOf(values)
+  const limits = limitsOf(values)
+  const durationMs = pauseDurationOf(values)
   checkJobs(path, values)
   await using client = await openSession(new ConnectSettings(values, environment))
   try {
@@ -165,7 +167,7 @@ function pageRequestOf(values: Options): JobPageRequest | null {
     throw new CommandError('--limit and --after need one of --waiting, --delayed and --running')
   if (!/^[1-9]\d{0,8}$/.test(limit))
     throw new CommandError(`--limit is "${shownText(limit)}". Give a number of jobs, such as 100`)
-  if (after !== undefined && parseEntryName(baseName(after)) === null)
+  if (after !== undefined && parseJobName(baseName(after)) === null)
     throw new CommandError(`--after is "${shownText(after)}". Give the path of a job, as at the end of the previous page`)
   return state === undefined ? null : { state, limit: Number(limit), after, isJson: values.json === true }
 }
@@ -204,7 +206,7 @@ function checkJobs(path: string, values: Options): void {
   if (values.force && values.cancel === undefined) throw new CommandError('--force needs --cancel')
   const directories = [`${path}/${ENTRIES_DIRECTORY}`, `${path}/failed/${ENTRIES_DIRECTORY}`]
   const isPath = (job: string): boolean =>
-    directories.some((directory) => job === `${directory}/${baseName(job)}`) && parseEntryName(baseName(job)) !== null
+    directories.some((directory) => job === `${directory}/${baseName(job)}`) && parseJobName(baseName(job)) !== null
   const isValid = (job: ReturnType<typeof selectorOf>): boolean =>
     typeof job === 'string'
       ? isJobId(job) || isPath(job)
@@ -254,7 +256,7 @@ async function hasChild(client: ZooKeeper, path: string, name: string): Promise<
 /** A queue can be paused or limited before its first job. But a wrong path must not look like a stopped queue. */
 async function warnOfUnusedQueue(client: ZooKeeper, path: string, verb: string, environment: Environment): Promise<void> {
   const names = (await new QueueSource(client, Number.POSITIVE_INFINITY).children(path)) ?? []
-  if (names.some((name) => FLAT_JOB.test(name) || parseEntryName(name) !== null))
+  if (names.some((name) => FLAT_JOB.test(name) || parseJobName(name) !== null))
     throw new CommandError(
       `The children of ${shownText(path)} are jobs, so a consumer could take a new child for one. Name the queue above entries. kazoo's Queue and Curator's queues cannot be ${verb}`,
     )

@@ -80,7 +80,8 @@ async function readRow(client: ZooKeeper, source: QueueSource, path: string): Pr
     limits: NO_LIMITS,
   }
   // The reader has seen only the first jobs of a directory that has an index.
-  const [own, dead] = [source.summaries.get(path), source.summaries.get(`${path}/${DEAD_LETTER_DIRECTORY}`)]
+  const own = source.summaries.get(path)
+  const dead = source.summaries.get(`${path}/${DEAD_LETTER_DIRECTORY}`)
   const age = own && (await new DelayQueue(client, path).jobCounts().catch(ignoreErrorCodes('NO_AUTH')))
   const counts = {
     ...own,

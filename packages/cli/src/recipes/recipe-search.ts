@@ -51,7 +51,8 @@ export async function searchLocks(
   const isInWaitQueue = isRecipeLeafName(start.slice(start.lastIndexOf('/') + 1)) && (await source.countChildren(start)) === 0
   const top = isInWaitQueue ? parentPath(start) : start
   const found = new Map<string, LineState>()
-  let [own, searchedCount] = [null as LineState | null, 0]
+  let own = null as LineState | null
+  let searchedCount = 0
   const examine = async (path: string, names: readonly string[]): Promise<readonly string[]> => {
     const state = await new LineStateReader(source, path === top ? Number.POSITIVE_INFINITY : HOLDERS_MAX).line(path, names)
     if (path === top) own = state
@@ -98,7 +99,9 @@ async function walk(
   onVisit?: () => void,
 ): Promise<void> {
   const large: { readonly path: string; readonly count: number }[] = []
-  let [next, nodesLeft, namesLeft] = [[top], source.limit - 1, source.limit]
+  let next = [top]
+  let nodesLeft = source.limit - 1
+  let namesLeft = source.limit
   const examine = async (path: string): Promise<void> => {
     const names = await inspect(path, (await source.children(path)) ?? [])
     const below = names.filter((name) => !isRecipeLeafName(name)).sort()

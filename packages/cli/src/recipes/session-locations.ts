@@ -65,7 +65,8 @@ export async function findSessionLocations(settings: ConnectSettings, ownSession
 
 /** A string result is the reason why the member did not answer. */
 async function connectionsOf(member: MemberInfo, connector: Connector): Promise<readonly Connection[] | string> {
-  const [admin, name] = [adminUrlOf(member), capitalize(member.name)]
+  const admin = adminUrlOf(member)
+  const name = capitalize(member.name)
   if (softwareVersionOf(member)?.startsWith('tskeeper') === false) return `${name} runs Apache ZooKeeper`
   if (admin === null) return `${name} ${member.client.kind === 'silent' ? 'is unreachable' : 'has no usable admin port'}`
   try {

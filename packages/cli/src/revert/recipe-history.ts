@@ -79,7 +79,8 @@ export class RecipeHistory {
       if (WRITER_MARKER.test(baseName(path))) this.marked.add(parentPath(path))
       this.noteChangedJob(change)
       if ('data' in deed) this.raise(path, deed.data)
-      const [job, past] = [jobNodeAt(path, this.trees), this.trees.past.get(path)]
+      const job = jobNodeAt(path, this.trees)
+      const past = this.trees.past.get(path)
       if (deed.type === 'created' && past !== undefined) {
         if (isSameNodeData(past.data, deed.data)) this.returns.getOrInsert(path, zxid)
         // A queue that was created again can give a name twice. What became of the later job says nothing about the earlier one.
@@ -96,7 +97,8 @@ export class RecipeHistory {
   }
 
   private noteChangedJob({ path, deed }: Change): void {
-    const [parent, isOld] = [parentPath(path), this.trees.past.has(path)]
+    const parent = parentPath(path)
+    const isOld = this.trees.past.has(path)
     if (deed.type === 'deleted') return
     if (isOld && hasJobName(path)) {
       this.changedJobs.add(path)

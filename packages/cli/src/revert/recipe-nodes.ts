@@ -25,7 +25,7 @@ export interface JobNode {
   /** The same in all nodes that a job has in its life. */
   readonly identity: string
   readonly isFailed: boolean
-  readonly entry: layouts.EntryName
+  readonly entry: layouts.JobName
 }
 
 const { CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY, ENTRIES_DIRECTORY, LIMITS_NODE, PAUSE_NODE, TIMED_PAUSE_NODE } = layouts
@@ -50,12 +50,16 @@ export function findRecipeNodes(
   const isInQueue = (path: string): boolean => isQueuePartName(baseName(path))
   const holders = new Set(paths.filter(isInQueue).map(parentPath))
   const shared = new Set(paths.filter((path) => !isInQueue(path)).map(parentPath))
-  const [queues, schedules, counters] = [new Set<string>(), new Set<string>(), new Set(marked)]
+  const queues = new Set<string>()
+  const schedules = new Set<string>()
+  const counters = new Set(marked)
   // The present data decides, so that a record or a counter that was overwritten by mistake is reverted.
   const hasNumber = (path: string, kind: Recipe['kind']): boolean =>
     stateNumberOf(kind, (now.get(path) ?? past.get(path))?.data ?? null) !== null
   for (const path of paths) {
-    const [name, parent, job] = [baseName(path), parentPath(path), jobNodeAt(path, trees)]
+    const name = baseName(path)
+    const parent = parentPath(path)
+    const job = jobNodeAt(path, trees)
     const isContainer = containers.has(path) || past.get(path)?.kind === 'container'
     // A whole queue may be called `receipts`, too.
     const isDirectory = QUEUE_DIRECTORIES.includes(name) && isContainer && !holders.has(path)
@@ -83,10 +87,12 @@ export function findRecipeNodes(
 }
 
 export function jobNodeAt(path: string, { past, now }: RevertedTrees): JobNode | null {
-  const [name, directory] = [baseName(path), parentPath(path)]
-  const entry = baseName(directory) === ENTRIES_DIRECTORY ? layouts.parseEntryName(name) : null
+  const name = baseName(path)
+  const directory = parentPath(path)
+  const entry = baseName(directory) === ENTRIES_DIRECTORY ? layouts.parseJobName(name) : null
   if (entry === null) return null
-  const [holder, formerName] = [parentPath(directory), layouts.nameBeforeFailure(entry)]
+  const holder = parentPath(directory)
+  const formerName = layouts.nameBeforeFailure(entry)
   const exists = (sibling: string): boolean => [past, now].some((nodes) => nodes.has(childPath(parentPath(holder), sibling)))
   // An ordinary queue may be called `failed`, too.
   const isFailed = baseName(holder) === DEAD_LETTER_DIRECTORY && (formerName !== null || QUEUE_DIRECTORIES.some(exists))
@@ -97,7 +103,8 @@ export function jobNodeAt(path: string, { past, now }: RevertedTrees): JobNode |
 
 /** What a job shares with one that stands for it: its id, which a copy or a move keeps, and its deduplication key. */
 export function aliasesOf({ queue, entry }: JobNode): string[] {
-  const [id, key] = [layouts.jobIdOf(entry.name), layouts.keyPrefixOf(entry.name)]
+  const id = layouts.jobIdOf(entry.name)
+  const key = layouts.keyPrefixOf(entry.name)
   // The names of kazoo's jobs repeat in every queue.
   return [...(id === entry.name ? [] : [id]), ...(key === null ? [] : [childPath(queue, key)])]
 }

@@ -96,7 +96,8 @@ export async function runRevert(args: readonly string[], environment: Environmen
   for (const each of values.include ?? []) checkScopePath('--include', each, typed)
   const moment = parsePointInTime('--to', values.to, Date.now())
   const settings = new ConnectSettings(values, environment)
-  const [servers, session] = [await settings.servers(), await settings.session()]
+  const servers = await settings.servers()
+  const session = await settings.session()
   let client: ZooKeeper | null = null
   try {
     const counters = parseCounterPolicy('--counters', values.counters ?? null)

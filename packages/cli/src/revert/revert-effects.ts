@@ -27,7 +27,8 @@ export function effectsText(steps: readonly RevertStep[], found: SparedRecipes, 
   const effects: { readonly path: string; readonly text: string }[] = []
   const queues = new Map<string, JobSteps>()
   for (const step of steps) {
-    const [recipe, job] = [found.recipes.get(step.path), jobNodeAt(step.path, found.trees)]
+    const recipe = found.recipes.get(step.path)
+    const job = jobNodeAt(step.path, found.trees)
     if (step.type === 'set-acl') continue
     if (job !== null) {
       const own = queues.get(job.queue) ?? { create: [], delete: [], set: [] }
@@ -117,7 +118,8 @@ function jobsText(queue: string, jobs: JobSteps, { history }: SparedRecipes): st
   const counts = new Map<string, number>()
   const count = (phrase: string): void => void counts.set(phrase, (counts.get(phrase) ?? 0) + 1)
   for (const { identity, state } of jobs.create) {
-    const [present, ending] = [presentStates.get(identity), history.endings.get(identity)]
+    const present = presentStates.get(identity)
+    const ending = history.endings.get(identity)
     if (present === undefined && ending === undefined) count('brings back # @ that may have run or been deleted')
     else if (present === undefined && ending === 'deleted') count('brings back # deleted @')
     else if (present === undefined)

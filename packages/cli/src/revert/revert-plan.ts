@@ -90,8 +90,12 @@ export function planRevert(
   now: ReadonlyMap<string, LiveNode>,
   mustStay: (path: string) => boolean = () => false,
 ): RevertPlan {
-  const [creations, changes, deletions]: [RevertStep[], RevertStep[], RevertStep[]] = [[], [], []]
-  const [gone, locked, pins]: [string[], string[], string[]] = [[], [], []]
+  const creations: RevertStep[] = []
+  const changes: RevertStep[] = []
+  const deletions: RevertStep[] = []
+  const gone: string[] = []
+  const locked: string[] = []
+  const pins: string[] = []
   const blocked = new Set<string>()
   for (const [path, node] of then) {
     const live = now.get(path)

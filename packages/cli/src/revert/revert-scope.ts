@@ -1,4 +1,5 @@
-// The part of the tree that a revert covers: a subtree, without the paths of `--except`. `--include` adds the recipes and sequential nodes in it.
+// The part of the tree that a revert covers: a subtree, without the paths of `--except`. `--include` adds the recipes and sequential nodes
+// in it.
 
 import { parentPath, validatePath } from '@tskeeper/protocol'
 import { shellQuote, shownText } from '@tskeeper/protocol/basics'

@@ -57,8 +57,10 @@ export function findSparedSequentialNodes(
 function findChangedSubtrees(paths: readonly string[], { past, now }: RevertedTrees): Set<string> {
   const changed = new Set<string>()
   for (const path of paths) {
-    const [then, live] = [past.get(path), now.get(path)]
-    const [wasLasting, isLasting] = [then !== undefined && then.kind !== 'ephemeral', live?.stat.ephemeralOwner === 0n]
+    const then = past.get(path)
+    const live = now.get(path)
+    const wasLasting = then !== undefined && then.kind !== 'ephemeral'
+    const isLasting = live?.stat.ephemeralOwner === 0n
     const isSame =
       then !== undefined && live !== undefined && isSameNodeData(then.data, live.data) && isSameAcl(then.acl, live.acl)
     if (wasLasting && isLasting ? isSame : wasLasting === isLasting) continue
@@ -75,8 +77,10 @@ function fateOf(
   changed: ReadonlySet<string>,
 ): 'new' | 'gone' | 'displaced' | null {
   const directory = parentPath(path)
-  const [then, live] = [past.get(path), now.get(path)]
-  const [directoryThen, directoryNow] = [past.get(directory), now.get(directory)]
+  const then = past.get(path)
+  const live = now.get(path)
+  const directoryThen = past.get(directory)
+  const directoryNow = now.get(directory)
   // A name with a number that its directory has not reached, such as acct-0004711000, was chosen by a client.
   const wasIssued = (parent: typeof directoryNow): boolean =>
     parent !== undefined && sequenceCounterAfterChild(baseName(path), sequenceCounterOf(parent.stat)) > 0

@@ -82,12 +82,14 @@ function findSpared(trees: RevertedSubtree, history: RecipeHistory, source: Reve
   const isReplaced = findReplacements(trees, history, scope)
   const { returning, displaced, replaced, uncertain } = findDeletedJobs(trees, history, isReplaced)
   const target = new Map(trees.past)
-  const [spared, staying] = [new Set<string>(), new Set<string>()]
+  const spared = new Set<string>()
+  const staying = new Set<string>()
   for (const [path, recipe] of recipes) {
     // A timed pause counts from its node's ctime, so it would begin again.
     if (trees.past.has(path) && path.split('/').includes(TIMED_PAUSE_NODE)) spared.add(path)
     if (!isProtected(path, recipe)) continue
-    const [past, live] = [trees.past.get(path), now.get(path)]
+    const past = trees.past.get(path)
+    const live = now.get(path)
     if (recipe.kind === 'queue') {
       if (live === undefined && returning.has(path)) continue
       if (now.has(recipe.path) || spared.has(parentPath(path)) || replaced.has(path) || hasEnded(path, trees, history))
@@ -101,7 +103,8 @@ function findSpared(trees: RevertedSubtree, history: RecipeHistory, source: Reve
   const leftOut = new Map<string, Recipe>()
   for (const [path, recipe] of recipes) {
     if (!spared.has(path)) continue
-    const [past, live] = [trees.past.get(path), now.get(path)]
+    const past = trees.past.get(path)
+    const live = now.get(path)
     if (past !== undefined && live !== undefined) target.set(path, { ...past, data: live.data })
     else target.delete(path)
     keep(path)
@@ -162,7 +165,9 @@ function findDeletedJobs(
   { endings }: RecipeHistory,
   isReplaced: (job: JobNode) => boolean,
 ): { returning: Set<string>; displaced: string[]; replaced: Set<string>; uncertain: string[] } {
-  const [returning, replaced, displaced] = [new Set<string>(), new Set<string>(), [] as string[]]
+  const returning = new Set<string>()
+  const replaced = new Set<string>()
+  const displaced = [] as string[]
   const uncertain: string[] = []
   const present = jobIdentities(trees.now, trees)
   for (const path of trees.past.keys()) {
@@ -193,7 +198,8 @@ function findLaterLosses(
       return endings.get(job.identity) === 'deleted' && !known.has(job.identity) && !isReplaced(job)
         ? { kind: 'queue', path: job.queue }
         : null
-    const [most, live] = [highest.get(path), trees.now.get(path)]
+    const most = highest.get(path)
+    const live = trees.now.get(path)
     const kind = marked.has(path) ? 'counter' : 'schedule'
     if (most === undefined || stateNumberOf(kind, most.data) === null || trees.past.has(path)) return null
     if (live !== undefined && (stateNumberOf(kind, live.data) ?? most.number) >= most.number) return null
@@ -212,7 +218,8 @@ function findLaterLosses(
 }
 
 function differs(path: string, { past, now }: RevertedTrees): boolean {
-  const [then, live] = [past.get(path), now.get(path)]
+  const then = past.get(path)
+  const live = now.get(path)
   return then === undefined || live === undefined || !isSameNodeData(then.data, live.data)
 }
 

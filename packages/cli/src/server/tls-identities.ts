@@ -7,7 +7,9 @@ import type { Environment } from '../command/environment.ts'
 import type { LaunchSettings } from '../command/launch-settings.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 
-/** Yields the client's credentials first, then those of `ssl.client.keyStore` and `ssl.keyStore`. Credentials that fail to load are ignored. */
+/**
+ * Yields the client's credentials first, then those of `ssl.client.keyStore` and `ssl.keyStore`. Credentials that fail to load are ignored.
+ */
 export async function* tlsIdentities(settings: LaunchSettings, environment: Environment): AsyncGenerator<ConnectionOptions> {
   const client = await orNull(() => new ConnectSettings({}, environment).identity())
   if (client?.key !== undefined) {

@@ -114,7 +114,8 @@ export async function runOneShotCommand(name: Name, args: readonly string[], env
 
 function callOf(command: SessionCommand, args: readonly string[]): CommandInvocation {
   const parsed = parse(command, args)
-  const [words, options] = [[...parsed.words], new Map(parsed.options)]
+  const words = [...parsed.words]
+  const options = new Map(parsed.options)
   // In `watch PATH -- PROGRAM...`, all arguments after `--` form the program to run.
   const program = command.name === 'watch' && args.includes('--') ? args.slice(args.indexOf('--') + 1) : []
   const count = program.length === words.length - 1 && program[0] !== '' ? 1 : words.length

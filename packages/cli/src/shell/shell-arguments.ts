@@ -31,7 +31,10 @@ const flags: ReadonlySet<string> = new Set(['-r', '-waitforconnection', '--json'
 const SHARED = new RegExp(`^--?(server|${Object.keys(AUTH_AND_TLS_OPTIONS).join('|')})(?:=(.*))?$`, 's')
 const LIKE_TLS = /tls|ssl|secure|cert|^--?ca/i
 
-/** With `isZkCli`, an unknown or invalid option with one dash, unless it asks for TLS, does not stop the shell, as it does not stop Apache's. */
+/**
+ * With `isZkCli`, an unknown or invalid option with one dash, unless it asks for TLS, does not stop the shell, as it does not stop
+ * Apache's.
+ */
 export function readShellArguments(args: readonly string[], isZkCli = false): ShellArguments {
   const values = new Map<string, string>()
   const shared: Record<string, string | boolean> = {}

@@ -28,7 +28,10 @@ export async function detectClickHouseKeeperNodes(
   return stat.czxid === 0n ? 'original' : 'copy'
 }
 
-/** For a client whose chroot hides Keeper's nodes. Keeper numbers its sessions from 1, whereas other servers put their start time into the id. */
+/**
+ * For a client whose chroot hides Keeper's nodes. Keeper numbers its sessions from 1, whereas other servers put their start time into the
+ * id.
+ */
 export function isClickHouseKeeperSession(sessionId: bigint): boolean {
   return sessionId > 0n && sessionId < 1n << 32n
 }

@@ -157,7 +157,8 @@ export function isTimedPause(path: string): boolean {
 /** Throws if the plan creates a TTL node, and the servers have none. */
 async function refuseMissingTtlSupport({ client }: CopyDestination, steps: readonly PlanStep[]): Promise<void> {
   const creations = steps.filter((step) => step.type === 'create')
-  const [first, timed] = [creations[0], creations.find(({ kind }) => kind?.mode === 'ttl')]
+  const first = creations[0]
+  const timed = creations.find(({ kind }) => kind?.mode === 'ttl')
   if (first === undefined || timed === undefined) return
   // Only the parent of the first new node is sure to exist.
   if ((await dryRun(client, [{ type: 'create', path: first.path, ...timed.kind }]))?.code !== 'UNIMPLEMENTED') return

@@ -1,8 +1,9 @@
 // Checks inside a transaction that a node is still the one that a command has read. A version cannot show that, because a node that
 // is deleted and created again begins at version 0.
 //
-// Our leaders support the check through any member, but Apache's do not. Ask `supportsNodeIdentityChecks` before the first use. If an Apache
-// leader takes over, a transaction with such a check fails as a whole with MARSHALLING_ERROR, as one that is too long does: ask again.
+// Our leaders support the check through any member, but Apache's do not. Ask `supportsNodeIdentityChecks` before the first use. If an
+// Apache leader takes over, a transaction with such a check fails as a whole with MARSHALLING_ERROR, as one that is too long does: ask
+// again.
 
 import { type OperationOptions, TransactionError, type TransactionOperation, type ZooKeeper } from '@tskeeper/client'
 import { CHECK_STAT_PROBE_VERSION, EXPECTED_STAT, type ExpectedStat } from '@tskeeper/protocol'

@@ -35,7 +35,8 @@ export function isDisplayTruncated(data: Uint8Array | null): boolean {
 export function dataChangeText(before: Uint8Array | null, after: Uint8Array | null): string {
   if (!before?.length || !after?.length || !(isDisplayTruncated(before) || isDisplayTruncated(after)))
     return pairText(shownData(before), shownData(after))
-  const [oldText, newText] = [decodeUtf8OrNull(before), decodeUtf8OrNull(after)]
+  const oldText = decodeUtf8OrNull(before)
+  const newText = decodeUtf8OrNull(after)
   const isText = oldText !== null && newText !== null
   const [old, fresh] = isText
     ? [oldText, newText]
@@ -51,7 +52,8 @@ export function dataChangeText(before: Uint8Array | null, after: Uint8Array | nu
 
 /** Formats `world:anyone:r -> world:anyone:cdrwa`. For long ACLs, lists the entries that only one side has. */
 export function aclChangeText(before: readonly Acl[], after: readonly Acl[]): string {
-  const [old, fresh] = [before.map(formatAcl), after.map(formatAcl)]
+  const old = before.map(formatAcl)
+  const fresh = after.map(formatAcl)
   const isShort = Math.max(old.length, fresh.length) <= ACL_ENTRIES_MAX
   const side = (own: readonly string[], other: ReadonlySet<string>): string => {
     const displayed = isShort ? own : own.filter((entry) => !other.has(entry)).slice(0, ACL_ENTRIES_MAX)
@@ -59,7 +61,8 @@ export function aclChangeText(before: readonly Acl[], after: readonly Acl[]): st
       displayed.length === own.length ? displayed.join(',') : `${[...displayed, '...'].join(',')} (${own.length} entries)`,
     )
   }
-  const [oldSide, newSide] = [side(old, new Set(fresh)), side(fresh, new Set(old))]
+  const oldSide = side(old, new Set(fresh))
+  const newSide = side(fresh, new Set(old))
   return oldSide === newSide ? `${oldSide}, in another order or with other passwords` : pairText(oldSide, newSide)
 }
 
@@ -79,10 +82,12 @@ function hunksOf(old: string, fresh: string): Hunk[] {
   const changes = diffArrays(oldWords, newWords, { maxEditLength })
   if (changes === undefined) return [whole]
   const hunks: Hunk[] = []
-  let [oldAt, newAt] = [start, start]
+  let oldAt = start
+  let newAt = start
   for (const { value, added, removed } of changes) {
     const { length } = value.join('')
-    const [oldEnd, newEnd] = [added ? oldAt : oldAt + length, removed ? newAt : newAt + length]
+    const oldEnd = added ? oldAt : oldAt + length
+    const newEnd = removed ? newAt : newAt + length
     if (added || removed) {
       const last = hunks.at(-1)
       if (last !== undefined && extendsHunk(last, oldAt, newAt)) Object.assign(last, { oldEnd, newEnd })

@@ -219,7 +219,8 @@ describe.each([1, 2, 3, 4, 5, 6])('the history of seed %i', (seed) => {
     const { random, logs } = history
     for (let round = 0; round < 12; round++) {
       const index = round % 2 === 0 ? -1 : random.below(logs.length)
-      const [path, log] = [history.log(index), logs.at(index) ?? []]
+      const path = history.log(index)
+      const log = logs.at(index) ?? []
       const count = random.below(log.length)
       const [start = 0, end = 0] = [count, count + 1].map((each) => logBytes(log.slice(0, each)).length)
       truncateSync(path, round === 0 ? 0 : start + 1 + random.below(end - start - 1))

@@ -24,7 +24,8 @@ async function listen(): Promise<number> {
 }
 
 test('with a dead name server before a working one, a server is reachable, and its name is looked up once in 30 s', async () => {
-  const [lookup, port] = [resolver(5000), await listen()]
+  const lookup = resolver(5000)
+  const port = await listen()
   const problem = tcpConnectProblem('slow.test', port)
   await vi.advanceTimersByTimeAsync(5000)
   expect(await problem).toBeNull()
@@ -41,7 +42,8 @@ test('with a dead name server before a working one, a server is reachable, and i
 })
 
 test('a probe needs one lookup if DNS is only a little slow', async () => {
-  const [lookup, port] = [resolver(400), await listen()]
+  const lookup = resolver(400)
+  const port = await listen()
   const problem = tcpConnectProblem('far.test', port)
   await vi.advanceTimersByTimeAsync(400)
   expect(await problem).toBeNull()
@@ -49,7 +51,8 @@ test('a probe needs one lookup if DNS is only a little slow', async () => {
 })
 
 test('a lookup that hangs is reported as such, is not repeated, and its late answer is used', async () => {
-  const [lookup, port] = [resolver(20_000), await listen()]
+  const lookup = resolver(20_000)
+  const port = await listen()
   const problem = tcpConnectProblem('hanging.test', port)
   await vi.advanceTimersByTimeAsync(11_000)
   expect([await problem, await tcpConnectProblem('hanging.test', port)]).toEqual([DNS_PROBLEM, DNS_PROBLEM])

@@ -10,7 +10,8 @@ const golden = (name: string): string =>
   readFileSync(new URL(`../../../../tests/support/golden/tls/${name}`, import.meta.url), 'utf8')
 const certificate = golden('client.pem')
 const { validFrom, validTo } = new X509Certificate(certificate)
-const [from, to] = [new Date(validFrom), new Date(validTo)]
+const from = new Date(validFrom)
+const to = new Date(validTo)
 
 afterEach(() => vi.useRealTimers())
 

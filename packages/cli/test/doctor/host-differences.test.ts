@@ -7,7 +7,8 @@ import { decodeAddress } from '../../src/doctor/apache-process.ts'
 import { checkRelativePaths, compareNamedListeners, isPinnedAddress } from '../../src/doctor/host-differences.ts'
 import { readServerSettings } from '../../src/init/server-settings.ts'
 
-const [V4, V6] = ['192.0.2.1', '2001:db8::1']
+const V4 = '192.0.2.1'
+const V6 = '2001:db8::1'
 const MEMBERS = 'initLimit=5 syncLimit=2 server.2=zk2:2888:3888 server.3=zk3:2888:3888'
 
 function temporaryDirectory(): string {

@@ -18,7 +18,6 @@ export class Screen {
   }
 
   write(output: string): void {
-    // biome-ignore lint/suspicious/noControlCharactersInRegex: escape sequences start with a control character.
     for (const part of output.matchAll(/\u001b\[(\d*)([A-Za-z])|([\s\S])/g)) {
       if (part[3] !== undefined) this.#put(part[3])
       else this.#control(part[2] ?? '', part[1] === '' ? 1 : Number(part[1]), part[1] ?? '')

@@ -1,6 +1,6 @@
-// A pin is a persistent child that the client or a recipe adds to a container that holds a value or an ACL, so that servers do not delete it with
-// the container's last child. The program did not create the pin, so the client leaves it out of lists and deletes it together
-// with its parent. That takes a second attempt, which must not undo a write that the program has sent to the same node meanwhile.
+// A pin is a persistent child that the client or a recipe adds to a container that holds a value or an ACL, so that servers do not delete
+// it with the container's last child. The program did not create the pin, so the client leaves it out of lists and deletes it together with
+// its parent. That takes a second attempt, which must not undo a write that the program has sent to the same node meanwhile.
 
 import { childPath, ErrorCode, Op, PIN_NAME } from '@tskeeper/protocol'
 import { errorFromWire, isZooKeeperError, TransactionError } from '../errors.ts'

@@ -11,7 +11,10 @@ export async function untilPinned(creating: Promise<unknown>, stat: () => Promis
   }
 }
 
-/** Interprets the result of `exists`. `NO_AUTH` proves that the node exists, because servers report a missing node before they check its ACL. */
+/**
+ * Interprets the result of `exists`. `NO_AUTH` proves that the node exists, because servers report a missing node before they check its
+ * ACL.
+ */
 export async function isPresent(stat: Promise<object | null>): Promise<boolean> {
   try {
     return (await stat) !== null

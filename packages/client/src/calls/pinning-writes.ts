@@ -112,7 +112,9 @@ async function pin(session: Session, container: Container): Promise<void> {
   }
 }
 
-/** Rejects if the pin is refused, if the session has ended or may have, or if the container is gone although this client has not deleted it. */
+/**
+ * Rejects if the pin is refused, if the session has ended or may have, or if the container is gone although this client has not deleted it.
+ */
 async function createPin(session: Session, { path, serverPath }: Container, isDeletedByUs: () => boolean): Promise<void> {
   for (;;) {
     try {

@@ -1,6 +1,6 @@
-// `put` sets a node's data or creates the node. Its `mode`, `ttlMs` and `acl` apply only to the create, so a guard keeps the set from writing
-// to an existing node that contradicts them: a node that would vanish, such as a predecessor's ephemeral node, one that would expire at
-// another time or never, or an open node, which would publish a secret.
+// `put` sets a node's data or creates the node. Its `mode`, `ttlMs` and `acl` apply only to the create, so a guard keeps the set from
+// writing to an existing node that contradicts them: a node that would vanish, such as a predecessor's ephemeral node, one that would
+// expire at another time or never, or an open node, which would publish a secret.
 
 import { type Acl, ErrorCode, Perm } from '@tskeeper/protocol'
 import { hexText } from '@tskeeper/protocol/basics'

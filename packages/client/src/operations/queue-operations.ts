@@ -57,8 +57,10 @@ export function claimOps(chroot: string, entries: string, request: ClaimRequest,
 export const claimJobs: Operation<readonly MultiOp[], Grant> = {
   ...MULTI,
   decode: (input, { body }) => {
-    const [begin, codes] = [input.position, [] as number[]]
-    const [starts, areCounted] = [[] as number[], [] as boolean[]]
+    const begin = input.position
+    const codes = [] as number[]
+    const starts = [] as number[]
+    const areCounted = [] as boolean[]
     // Each job has the create of its claim, and then a check, or the create and the delete that count the attempt.
     for (let header = readMultiHeader(input), isClaim = true; !header.done; header = readMultiHeader(input)) {
       if (header.type === Op.error) codes.push(input.readInt())

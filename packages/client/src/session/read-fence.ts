@@ -1,5 +1,6 @@
-// Makes reads linearizable. A fence is a request that the server answers only after a quorum has confirmed that its state is current. Servers
-// answer the requests of a connection in order, so a read behind the fence sees every write that was acknowledged before the fence was sent.
+// Makes reads linearizable. A fence is a request that the server answers only after a quorum has confirmed that its state is current.
+// Servers answer the requests of a connection in order, so a read behind the fence sees every write that was acknowledged before the fence
+// was sent.
 //
 // The fence is a `sync` if the server confirms syncs with a quorum, and otherwise a write without effect. The first linearizable read of a
 // connection waits until the server has said which of the two it needs.

@@ -301,7 +301,10 @@ export class RequestRecovery {
   }
 }
 
-/** Judges by paths and data, because encoding each write twice would be slow. A reconfig is left out: it is not repeatable with `retryWrites` either. */
+/**
+ * Judges by paths and data, because encoding each write twice would be slow. A reconfig is left out: it is not repeatable with
+ * `retryWrites` either.
+ */
 function isLargeWrite({ operation, serverPath, body }: AnyRequest): boolean {
   if (!operation.isWrite || operation.endsWithConnection === true) return false
   const dataSize = (part: unknown): number => Object(part).data?.length ?? Object(part).create?.data?.length ?? 0

@@ -1,6 +1,6 @@
-// Keeps a write of a recipe or of `put` from hitting a successor: another node at the same path. The protocol has no write that depends on a node's owner
-// or czxid, so the session reads the node just before it sends the write, also when `retryWrites` sends it again. Later requests
-// wait meanwhile, which keeps the order of calls. One race remains: the node is replaced between that read and the write.
+// Keeps a write of a recipe or of `put` from hitting a successor: another node at the same path. The protocol has no write that depends on
+// a node's owner or czxid, so the session reads the node just before it sends the write, also when `retryWrites` sends it again. Later
+// requests wait meanwhile, which keeps the order of calls. One race remains: the node is replaced between that read and the write.
 //
 // Even the first attempt waits for the read instead of pipelining it. If both replies were lost, the client could not tell whether a node
 // newer than its last zxid is the intended one or a successor.

@@ -15,7 +15,8 @@ async function stage({
   const { transport } = world.runtime
   if (isDirect) Reflect.set(transport, DIRECT_CONNECT, Reflect.get(transport, 'connect'))
   world.addresses.set('both', ['a', 'b'])
-  const [own, other] = [world.server('a:1'), world.server('b:1')]
+  const own = world.server('a:1')
+  const other = world.server('b:1')
   own.answersSetWatches = false
   own.grant.timeoutMs = 30_000
   own.mode = 'accept'

@@ -79,7 +79,8 @@ test('fake timers of a test do not stop the client', async () => {
   vi.useFakeTimers({ toFake: ['Date', 'performance', 'queueMicrotask', 'setImmediate', 'setTimeout', 'clearTimeout'] })
   try {
     const { clock, timers } = nodeRuntime()
-    const [wallMs, monotonicMs] = [clock.nowMs(), clock.monotonicMs()]
+    const wallMs = clock.nowMs()
+    const monotonicMs = clock.monotonicMs()
     await new Promise<void>((resolve) => void timers.after(5, resolve))
     await new Promise<void>((resolve) => timers.soon(resolve))
     await new Promise<void>((resolve) => runInMicrotask(resolve))

@@ -10,7 +10,8 @@ test('the handshake says whether the client accepts a read-only server', async (
 
 test('a client on a read-only server probes the others with growing delays until one accepts writes', async () => {
   const world = new VirtualWorld()
-  const [a, b] = [world.server('a:2181'), world.server('b:2181')]
+  const a = world.server('a:2181')
+  const b = world.server('b:2181')
   b.mode = 'refuse'
   a.grant = { ...a.grant, isReadOnly: true, sessionId: 1n }
   const client = world.client('a:2181,b:2181', { readOnly: true })

@@ -118,8 +118,10 @@ function results(calls: readonly Outcome<unknown>[]) {
 }
 
 test('only a client with retryWrites uses the kept xids, and without it a lost write rejects at once', async () => {
-  const [plain, retrying] = [await stage({ retryWrites: false }), await stage()]
-  const [old, kept] = [await plain.setAll('/a'), await retrying.setAll('/a')]
+  const plain = await stage({ retryWrites: false })
+  const retrying = await stage()
+  const old = await plain.setAll('/a')
+  const kept = await retrying.setAll('/a')
   expect([isKeptXid(old.sent[0].xid), isKeptXid(kept.sent[0].xid)]).toEqual([false, true])
   await plain.cut()
   await retrying.cut()
@@ -211,7 +213,9 @@ test('if a server lacks the first outcome, the client asks on another connection
   }
 })
 
-/** A member that has the outcome and breaks this many connections before it answers, one that lacks it or reports none, or one that is away. */
+/**
+ * A member that has the outcome and breaks this many connections before it answers, one that lacks it or reports none, or one that is away.
+ */
 type Member = number | 'gap' | 'apache' | 'refuse' | 'silent'
 
 /** Loses the reply to a write, and lets the members behave as given until the call settles. */
@@ -235,7 +239,8 @@ async function loseReply(members: readonly Member[], seed: number, isFirstApache
   while (!call.isSettled) {
     await world.run(20)
     const index = names.indexOf(zk.server ?? '')
-    const [member, connection] = [left[index], servers[index]?.last]
+    const member = left[index]
+    const connection = servers[index]?.last
     if (connection === undefined) continue
     connection.reply(connection.request(Op.multi), 5n, FENCE_RESULT)
     await world.settle()

@@ -68,7 +68,8 @@ test('a session becomes suspect one timeout after the last answered request was 
 
 test('a client that reaches no server is suspect, but not expired until a server says so', async () => {
   const world = new VirtualWorld()
-  const [a, b] = [world.server('a:2181'), world.server('b:2181')]
+  const a = world.server('a:2181')
+  const b = world.server('b:2181')
   const client = world.client('a:2181,b:2181')
   await Promise.all([client.connect(), world.run(10)])
   a.mode = 'stall'
@@ -128,7 +129,8 @@ async function unanswered(options: ClientOptions = {}) {
   const world = new VirtualWorld()
   const client = world.client('a:2181', options)
   await Promise.all([client.connect(), world.run()])
-  const [server, startMs] = [world.server('a:2181'), world.nowMs]
+  const server = world.server('a:2181')
+  const startMs = world.nowMs
   server.last.answersPings = false
   const alarmsMs: number[] = []
   client.on('suspect', (isSuspect) => void (isSuspect && alarmsMs.push(world.nowMs - startMs)))

@@ -24,8 +24,10 @@ export function versionName({ deed }: NodeDataVersion): string {
 
 /** Compares two base64 values: as text if both are text, and as hex dumps otherwise. */
 export function diffData(before: string | null, after: string | null): DiffLine[] {
-  const [old, fresh] = [bytesOfBase64(before ?? ''), bytesOfBase64(after ?? '')]
-  const [oldText, newText] = [textOfBytes(old, true), textOfBytes(fresh, true)]
+  const old = bytesOfBase64(before ?? '')
+  const fresh = bytesOfBase64(after ?? '')
+  const oldText = textOfBytes(old, true)
+  const newText = textOfBytes(fresh, true)
   const lines = oldText === null || newText === null ? diffLines(hexDump(old), hexDump(fresh)) : diffLines(oldText, newText)
   // Empty data has no lines, not one empty line.
   return lines.filter(({ kind }) => (kind !== 'old' || old.length > 0) && (kind !== 'new' || fresh.length > 0))

@@ -27,7 +27,8 @@ const CONTEXT_LENGTH = 80
 /** Returns the changed lines with their context. JSON is pretty-printed first, unless only its whitespace differs. */
 export function diffLines(before: string, after: string): DiffLine[] {
   if (before === after) return []
-  const [oldText, newText] = [jsonLines(before), jsonLines(after)]
+  const oldText = jsonLines(before)
+  const newText = jsonLines(after)
   const isLaidOut = oldText !== null && newText !== null && oldText !== newText
   const runs = diffLineRuns((isLaidOut ? oldText : before).split('\n'), (isLaidOut ? newText : after).split('\n'))
   return nearChanges(runs.flatMap(linesOf))
@@ -61,7 +62,8 @@ export function diffLineRuns(old: readonly string[], fresh: readonly string[]): 
 /** Returns the lengths of the common prefix and the common suffix, which do not overlap. */
 function commonEnds(old: ArrayLike<string>, fresh: ArrayLike<string>): [head: number, tail: number] {
   const shorter = Math.min(old.length, fresh.length)
-  let [head, tail] = [0, 0]
+  let head = 0
+  let tail = 0
   while (head < shorter && old[head] === fresh[head]) head++
   while (tail < shorter - head && old[old.length - 1 - tail] === fresh[fresh.length - 1 - tail]) tail++
   return [head, tail]

@@ -26,7 +26,8 @@ test('very long texts are not compared line by line', () => {
 })
 
 test('a long line is cut down to the part that differs', () => {
-  const [long, near] = ['x'.repeat(500_000), 'x'.repeat(80)]
+  const long = 'x'.repeat(500_000)
+  const near = 'x'.repeat(80)
   expect(shown(`${long}1${long}`, `${long}2${long}`)).toEqual([`-…${near}1${near}…`, `+…${near}2${near}…`])
 })
 

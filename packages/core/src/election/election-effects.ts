@@ -18,7 +18,10 @@ export interface ElectionEffects {
   connectAll(): void
   /** The environment must call `timer` at `dueMs`. This replaces the last request; Infinity cancels it. */
   schedule(dueMs: number): void
-  /** The search is over. This server's state is now `state`, under the leader of `vote`; `supporters` are the servers whose votes decided it. */
+  /**
+   * The search is over. This server's state is now `state`, under the leader of `vote`; `supporters` are the servers whose votes decided
+   * it.
+   */
   decided(state: PeerState, vote: DecidedVote, supporters: ReadonlySet<number>): void
   /**
    * A peer has sent a newer configuration while this server looks for a leader. Returns true if the configuration is now in force and has

@@ -182,8 +182,8 @@ export class FastLeaderElection {
   }
 
   /**
-   * The voters that have won this server's last round too, or a later one. That happens if a voter changes its vote after the first winner has
-   * counted it. A former leader is no rival: it has won an earlier round.
+   * The voters that have won this server's last round too, or a later one. That happens if a voter changes its vote after the first winner
+   * has counted it. A former leader is no rival: it has won an earlier round.
    */
   get rivals(): readonly number[] {
     return [...this.peers.wonRounds].flatMap(([id, round]) => (round >= this.outcome.round ? id : []))

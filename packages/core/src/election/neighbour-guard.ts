@@ -146,9 +146,9 @@ export class NeighbourGuard {
   }
 
   /**
-   * Whether this server has no cluster ID, and a cluster with entirely other addresses calls it. Its votes would make a new ensemble wait for
-   * data, and could elect a restored or migrated member.
-   * Members may spell their addresses differently, so that cluster is accepted once this server has reached it by its own list.
+   * Whether this server has no cluster ID, and a cluster with entirely other addresses calls it. Its votes would make a new ensemble wait
+   * for data, and could elect a restored or migrated member. Members may spell their addresses differently, so that cluster is accepted
+   * once this server has reached it by its own list.
    */
   private isUninvited({ identity, config }: ElectionNotification): boolean {
     const { server, findings } = this

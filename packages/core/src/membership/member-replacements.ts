@@ -78,7 +78,8 @@ export class MemberReplacements {
     listed: readonly ElectionAddress[],
     committed: QuorumVerifier,
   ): string | null {
-    const [local, present] = [announced.map(addressText), listed.map(addressText)]
+    const local = announced.map(addressText)
+    const present = listed.map(addressText)
     if (committed.version === 0 || present.length === 0 || local.some((address) => present.includes(address))) return null
     const { formerAddresses } = this.replacementOf(serverId)
     const former = local.find((address) => formerAddresses.includes(address))
@@ -115,7 +116,8 @@ export function replacedDiskRejection(
  * predate the replacement: the new machine would then adopt the old machine's address, and be refused.
  */
 export function mayMembershipPredateReplacement(serverId: number, local: Membership, offered: Membership): boolean {
-  const [localLine, offeredLine] = [local.members.get(serverId), offered.members.get(serverId)]
+  const localLine = local.members.get(serverId)
+  const offeredLine = offered.members.get(serverId)
   return (
     local.version === 0 && localLine !== undefined && offeredLine !== undefined && !hasSameQuorumAddresses(localLine, offeredLine)
   )

@@ -52,7 +52,8 @@ export function makeQuorumVerifier(membership: Membership): QuorumVerifier {
  */
 export function mayNeedRemovedVoter(previous: QuorumVerifier, next: QuorumVerifier): boolean {
   const keptCount = [...previous.voters].filter((id) => {
-    const [before, after] = [previous.member(id), next.member(id)]
+    const before = previous.member(id)
+    const after = next.member(id)
     return before !== null && after?.role === 'participant' && hasSameAddresses(before, after)
   }).length
   if (keptCount === previous.voters.size) return false

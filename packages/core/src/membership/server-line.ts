@@ -1,6 +1,7 @@
 // Parses and formats the configuration line of one member:
 //
-//   server.<id>=<host>:<quorumPort>:<electionPort>[:<role>] { "|" the same again } [ ";" [<clientHost>:] <clientPort> ] [ ";" [<clientHost>:] <secureClientPort> ]
+//   server.<id>=<host>:<quorumPort>:<electionPort>[:<role>] { "|" the same again }
+//     [ ";" [<clientHost>:] <clientPort> ] [ ";" [<clientHost>:] <secureClientPort> ]
 //
 // Apache's server before 3.10 rejects a line with a secure client port. If there is one, the plaintext client port may be empty.
 //

@@ -3,7 +3,9 @@ const SLAB_BYTES = 256 * 1024
 /** The first slab is smaller, because a window with few entries would waste most of a larger one. */
 const FIRST_SLAB_BYTES = 16 * 1024
 
-/** How many empty slabs the window keeps. They are enough for the transactions of a typical burst of writes, so bursts need no new memory. */
+/**
+ * How many empty slabs the window keeps. They are enough for the transactions of a typical burst of writes, so bursts need no new memory.
+ */
 const EMPTY_SLABS_MAX = 16
 
 /** Memory that several entries share. */

@@ -773,8 +773,8 @@ export class Leader<Link extends object> {
   }
 
   /**
-   * Asks for a proof that lifts the fence. A serving leader begins with a commit, which needs only a quorum, and puts its followers ahead of
-   * a copied disk in the next election. But a new ensemble stays without transactions if all its voters are there to answer.
+   * Asks for a proof that lifts the fence. A serving leader begins with a commit, which needs only a quorum, and puts its followers ahead
+   * of a copied disk in the next election. But a new ensemble stays without transactions if all its voters are there to answer.
    */
   private requestProof(): void {
     if (this.fence.waiting.size === 0) return

@@ -7,7 +7,9 @@ import type { LearnerSyncKind } from './learner-sync.ts'
 type LearnerLinksEffects<Link extends object> = Pick<LeaderEffects<Link>, 'synchronising' | 'closeLink'>
 type SlotLimits = Pick<LeaderOptions, 'snapshotSyncsMax' | 'diffSyncsMax'>
 
-/** The learners of a leader or an observer master: the state of each, which ones are being synchronised, and which ones get live packets. */
+/**
+ * The learners of a leader or an observer master: the state of each, which ones are being synchronised, and which ones get live packets.
+ */
 export class LearnerLinks<Link extends object> {
   private readonly effects: LearnerLinksEffects<Link>
   private readonly learners = new Map<Link, LearnerState>()
@@ -42,7 +44,10 @@ export class LearnerLinks<Link extends object> {
     return this.learners.entries()
   }
 
-  /** Takes a slot for a synchronisation of this kind. Followers always get one. Returns false if there is none left, or if the link is closed. */
+  /**
+   * Takes a slot for a synchronisation of this kind. Followers always get one. Returns false if there is none left, or if the link is
+   * closed.
+   */
   takeSlot(link: Link, kind: LearnerSyncKind): boolean {
     const learner = this.learners.get(link)
     if (learner === undefined) return false

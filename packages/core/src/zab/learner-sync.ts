@@ -180,7 +180,9 @@ export class LearnerSync {
     return index
   }
 
-  /** Offers one entry of the log on disk, in order, to a learner that is behind the window. Returns false if earlier entries are missing. */
+  /**
+   * Offers one entry of the log on disk, in order, to a learner that is behind the window. Returns false if earlier entries are missing.
+   */
   offerFollowing(zxid: number, bytes: Uint8Array, start: number, end: number): boolean {
     if (zxid <= this.queued) return true
     // An epoch that began after planning must follow `lastProcessed`. The log may lack that zxid if it came in a leader's snapshot.

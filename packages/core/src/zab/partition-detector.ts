@@ -1,5 +1,5 @@
-// Decides when a member counts as partitioned from the quorum, so that its clients can find the side that serves. With the default timeouts,
-// counted from the leader's last byte:
+// Decides when a member counts as partitioned from the quorum, so that its clients can find the side that serves. With the default
+// timeouts, counted from the leader's last byte:
 //
 //   2 s      refuse new clients, and release the waiting ones that lose nothing by moving
 //   9.1 s    leave the leader, and look for one; a member that finds it keeps its connections

@@ -22,7 +22,9 @@ import { nextAfterSubtree } from '../nodes/node-links.ts'
 /** How many epochs a restore skips. The lost ensemble is assumed to have had fewer leaders than this since its backup. */
 export const SKIPPED_EPOCHS = 1000
 
-/** How many children of the root `continuesBackupHistory` compares. Missing a match is safe: the restore then only skips epochs needlessly. */
+/**
+ * How many children of the root `continuesBackupHistory` compares. Missing a match is safe: the restore then only skips epochs needlessly.
+ */
 const COMPARED_CHILDREN_MAX = 1000
 
 export interface RestoreRequest {

@@ -191,7 +191,8 @@ function sessionChurn(recorded: Recorded, random: SeededRandom): () => void {
   const sessions = [1n, 2n, 3n]
   for (const id of sessions) recorded.record(bench.createSession(id, 4000))
   return () => {
-    const [slot, dice] = [random.below(3), random.below(20)]
+    const slot = random.below(3)
+    const dice = random.below(20)
     const id = sessions[slot] as bigint
     const path = `${random.pick(['', '/a', '/a', '/b', '/a/a'])}/${random.pick(['a', 'b', 'c', 'd'])}`
     if (dice < 13) recorded.record(bench.create(path, '', random.isLikely(path.endsWith('a') ? 0.2 : 0.7) ? 1 : 0, id))
@@ -413,7 +414,8 @@ test('sessions opened or closed after the session table was copied are restored 
 
 test('two concurrent snapshots are independent, and a cancelled one is unregistered', () => {
   const recorded = siblings()
-  const [first, second] = [writtenUpTo(recorded, '/d'), writtenUpTo(recorded, '/c/y')]
+  const first = writtenUpTo(recorded, '/d')
+  const second = writtenUpTo(recorded, '/c/y')
   const source = new SnapshotInProgress(recorded.database)
   recorded.record(recorded.bench.delete('/c/x'), recorded.bench.delete('/c/y'), recorded.bench.delete('/c'))
   expectSame(first.finish(), recorded)

@@ -40,7 +40,8 @@ function stage(pageCount = 8) {
     if (out.position === 0) return null
     expect(out.position).toBeLessThan(OUTCOMES_BYTES_MAX)
     const input = new ByteReader(out.toBytes())
-    const [isComplete, rest] = [input.readBoolean(), input.readNumber()]
+    const isComplete = input.readBoolean()
+    const rest = input.readNumber()
     const list = []
     while (input.remaining() > 0) list.push({ xid: input.readInt(), code: input.readInt(), body: input.readBuffer() })
     return { isComplete, rest, list, xids: list.map(({ xid }) => xid) }
@@ -100,7 +101,9 @@ test.each([
   ['succeeds', '/m'],
   ['fails', '/none'],
 ])('a multi that %s keeps the body of its reply, also on another member and if it is applied in steps', (_, target) => {
-  const [own, other, sliced] = [stage(), stage(), stage()]
+  const own = stage()
+  const other = stage()
+  const sliced = stage()
   const multi = own.bench.multi(createPart('/m'), createPart('/m/n-', CreateMode.persistentSequential), setPart(target))
   own.database.multi.results = new ByteWriter()
   own.run(multi)
@@ -118,7 +121,8 @@ test('a session gets only its own outcomes after the given zxid, and only those 
   const { bench, database, run, ask } = stage()
   const first = run(bench.create('/first'))
   const since = database.lastZxid
-  const [foreign, second] = [run(bench.create('/foreign', '', 0, 2n)), run(bench.create('/second'))]
+  const foreign = run(bench.create('/foreign', '', 0, 2n))
+  const second = run(bench.create('/second'))
   bench.cxid = 0
   run(bench.create('/plain'))
   expect([ask(0)?.xids, ask(since)?.xids, ask(0, { session: 2n })?.xids]).toEqual([[first, second], [second], [foreign]])

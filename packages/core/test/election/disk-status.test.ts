@@ -60,7 +60,8 @@ test.each(DISKS)(
       'hasZxid',
       'hasEpoch',
     )) {
-      const [lastZxid, currentEpoch] = [at.hasZxid ? 7 : 0, at.hasEpoch ? 3 : 0]
+      const lastZxid = at.hasZxid ? 7 : 0
+      const currentEpoch = at.hasEpoch ? 3 : 0
       const epoch = at.isRepeated ? -1 : currentEpoch
       const asksForSnapshot = !hasLoss && lastZxid === 0 && !isForeign && at.mayKeepOtherRoot
       const zxid = asksForSnapshot ? -2 : hasLoss || at.wantsReplacement ? -3 : lastZxid

@@ -7,7 +7,8 @@ import { NeighbourGuard } from '../../src/election/neighbour-guard.ts'
 import { parseMembershipText } from '../../src/membership/membership.ts'
 import { makeQuorumVerifier } from '../../src/membership/quorum-verifier.ts'
 
-const [OURS, THEIRS] = [11, 22]
+const OURS = 11
+const THEIRS = 22
 /** Server 3 leads epoch 5. */
 const ELECTED = { leader: 3, zxid: 0, peerEpoch: 5 }
 

@@ -38,7 +38,8 @@ test('beats is a strict total order on votes', async () => {
   await fc.assert(
     fc.property(votes, votes, votes, (a, b, c) => {
       const isSame = a.leader === b.leader && a.zxid === b.zxid && a.peerEpoch === b.peerEpoch
-      const [aBeatsB, bBeatsA] = [isBetterVote(a, b, equalWeights), isBetterVote(b, a, equalWeights)]
+      const aBeatsB = isBetterVote(a, b, equalWeights)
+      const bBeatsA = isBetterVote(b, a, equalWeights)
       expect(Number(aBeatsB) + Number(bBeatsA)).toBe(isSame ? 0 : 1)
       if (aBeatsB && isBetterVote(b, c, equalWeights)) expect(isBetterVote(a, c, equalWeights)).toBe(true)
     }),

@@ -58,7 +58,9 @@ test.each([
 })
 
 test('a successor ignores a list with another address for it, until its own has a version', () => {
-  const [old, present, own] = [listWith('zk3:2888:3888'), listWith('zk5:2888:3888'), listWith('zk5:2888:3888', 0)]
+  const old = listWith('zk3:2888:3888')
+  const present = listWith('zk5:2888:3888')
+  const own = listWith('zk5:2888:3888', 0)
   const ignores = (list: typeof old, offered: typeof old) =>
     mayMembershipPredateReplacement(3, list.membership, offered.membership)
   expect([ignores(own, old), ignores(own, present), ignores(present, old)]).toEqual([true, false, false])

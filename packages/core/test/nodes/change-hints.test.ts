@@ -65,12 +65,14 @@ test('wrong node numbers in hints are ignored', async () => {
   const names = ['/a', '/a/b', '/c', '/zookeeper']
   await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat({ max: 3 }), fc.nat({ max: 3 }), fc.nat({ max: 12 })), { maxLength: 40 }), (steps) => {
-      const [hinted, plain] = [new PreparerFixture(), new PreparerFixture()]
+      const hinted = new PreparerFixture()
+      const plain = new PreparerFixture()
       for (const [action, name, place] of steps) {
         const path = names[name] as string
         const run = (bench: PreparerFixture): PreparedTransaction =>
           action === 0 ? bench.create(path, 'x') : action === 1 ? bench.delete(path) : bench.setData(path, `${action}`)
-        const [first, second] = [run(hinted), run(plain)]
+        const first = run(hinted)
+        const second = run(plain)
         const misleading = new ChangeHints()
         const { hints } = first
         if (hints !== null) {
@@ -88,7 +90,8 @@ test('wrong node numbers in hints are ignored', async () => {
 })
 
 test('many hints are kept in their order', () => {
-  const [one, all] = [new ChangeHints(), new ChangeHints()]
+  const one = new ChangeHints()
+  const all = new ChangeHints()
   for (let i = 1; i <= 100; i++) one.add(i, -i, i * 3, i * 5, i * 7)
   all.add(7, 8, 9, 10, 11)
   all.addAll(one)

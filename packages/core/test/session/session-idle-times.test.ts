@@ -74,7 +74,8 @@ test('a session whose creation was lost is forgotten', () => {
   expect(silent.size).toBe(0)
 })
 
-const [MEMBER, OTHER] = [{}, {}]
+const MEMBER = {}
+const OTHER = {}
 
 test.each([
   ['carry-silence: a proof brings the expiry forward', null, 1000, 4100, MEMBER],

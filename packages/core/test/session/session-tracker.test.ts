@@ -230,7 +230,9 @@ test.each([
   { isLeftUnheard: false, activeMs: 0, expiryMs: 7000 },
   { isLeftUnheard: true, activeMs: 2000, expiryMs: 9000 },
 ])('a session gets an extra third only if it fell silent soon after it left an unheard owner: %o', (kind) => {
-  const [first, second, third] = [{}, {}, {}]
+  const first = {}
+  const second = {}
+  const third = {}
   const tracker = new SessionTracker(TICK_MS)
   tracker.unheardUntilMs = (owner) =>
     kind.isLeftUnheard && owner === first ? Number.POSITIVE_INFINITY : Number.NEGATIVE_INFINITY

@@ -188,7 +188,8 @@ test('a node has the ACL world:anyone with all permissions unless it was made wi
 test('of two writers who saw the same version, the second is refused', () => {
   const bench = furnished()
   bench.apply(bench.setData('/a', '1'))
-  const [first, second] = [bench.setData('/a', '2', 1), bench.setData('/a', '3', 1)]
+  const first = bench.setData('/a', '2', 1)
+  const second = bench.setData('/a', '3', 1)
   expect([first.code, second.code]).toEqual([0, ErrorCode.BAD_VERSION])
   bench.apply(first, second)
   expect([bench.data('/a'), bench.stat('/a').version]).toEqual(['2', 2])
@@ -223,7 +224,8 @@ test('expected version -1 matches any version, including -1', () => {
 test('a node with children is not deleted until they are gone, pending or applied', () => {
   const bench = furnished()
   expect(bench.delete('/a').code).toBe(ErrorCode.NOT_EMPTY)
-  const [child, parent] = [bench.delete('/a/b'), bench.delete('/a')]
+  const child = bench.delete('/a/b')
+  const parent = bench.delete('/a')
   expect([child.code, parent.code]).toEqual([0, 0])
   const late = bench.create('/a/c')
   expect(late.code).toBe(ErrorCode.NO_NODE)
@@ -410,9 +412,12 @@ test.each([
 test('deleteContainer fails if the node has since been changed, recreated or replaced by another kind', () => {
   const bench = furnished()
   bench.apply(bench.createTtl('/t1', '', 5), bench.create('/c1', '', 4), bench.create('/c2', '', 4))
-  const [touched, anew, replaced] = [bench.mzxid('/t1'), bench.mzxid('/c1'), bench.mzxid('/c2')]
+  const touched = bench.mzxid('/t1')
+  const anew = bench.mzxid('/c1')
+  const replaced = bench.mzxid('/c2')
   bench.apply(bench.delete('/c1'), bench.create('/c1', '', 4), bench.delete('/c2'))
-  const [change, other] = [bench.setData('/t1', 'used'), bench.create('/c2', 'kept')]
+  const change = bench.setData('/t1', 'used')
+  const other = bench.create('/c2', 'kept')
   // Pending changes count, too.
   expect(bench.deleteContainer('/t1', touched).code).toBe(ErrorCode.BAD_VERSION)
   expect(bench.deleteContainer('/c1', anew).code).toBe(ErrorCode.BAD_VERSION)

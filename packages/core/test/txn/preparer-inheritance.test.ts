@@ -80,7 +80,8 @@ test('any other ACL and setAcl work as without the setting', () => {
 
 test('a node inherits the ACL that its parent has in the order of the transactions', () => {
   const [bench] = start()
-  const [second, third] = [[user('app'), user('b')], [user('app')]]
+  const second = [user('app'), user('b')]
+  const third = [user('app')]
   const failed = bench.multi(create('/app/p', second), create('/app/p/a'), create('/none/a'))
   expect(codesOf(failed)).toEqual([0, 0, ErrorCode.NO_NODE])
   bench.apply(

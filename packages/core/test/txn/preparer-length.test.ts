@@ -128,7 +128,8 @@ test('a closeSession always succeeds: a path list that does not fit is omitted, 
       bench.preparer.transactionBytesMax = bytesMax
     }
   }
-  const [listed, unlisted] = [bench.closeSession(1n), bench.closeSession(2n)]
+  const listed = bench.closeSession(1n)
+  const unlisted = bench.closeSession(2n)
   expect(transactionOf(listed).body).toMatchObject({ txn: { paths: ['/e0', '/e1', '/e2'] } })
   expect(unlisted.entry).toHaveLength(HEADER_BYTES)
   bench.apply(listed, unlisted, bench.createSession(3n))

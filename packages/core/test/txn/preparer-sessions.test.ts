@@ -98,7 +98,8 @@ test('a closeSession lists each node once, even if only some of its pending chan
 test('the parent of ephemeral nodes can be deleted while the close of their session is pending', () => {
   const bench = new PreparerFixture()
   bench.apply(bench.create('/p'), bench.create('/p/e', '', 1, 2n))
-  const [close, deletion] = [bench.closeSession(2n), bench.delete('/p')]
+  const close = bench.closeSession(2n)
+  const deletion = bench.delete('/p')
   expect(deletion.code).toBe(ErrorCode.OK)
   bench.apply(close, deletion)
   expect(bench.exists('/p')).toBe(false)

@@ -52,7 +52,8 @@ class Side {
 test('deferring events changes neither their order relative to replies nor the remaining watches', () => {
   let longestQueue = 0
   for (let seed = 1; seed <= 100; seed++) {
-    const [plain, deferring] = [new Side(new WatchTable(1), seed), new Side(deferringTable(), seed)]
+    const plain = new Side(new WatchTable(1), seed)
+    const deferring = new Side(deferringTable(), seed)
     const { deferred } = deferring.watches.table
     const random = new SeededRandom(seed + 1e6)
     for (let zxid = 1; zxid <= 300; zxid++) {
@@ -85,7 +86,8 @@ test('the ACL of a deleted node filters its deferred event, and is released afte
   const aclId = acls.idFor([{ perms: 1, scheme: 'digest', id: 'alice:hash' }])
   const sizeWithList = acls.size
   const watches = new TextWatches(deferringTable(acls))
-  const [alice, bob] = [new RecordingWatcher(), new RecordingWatcher()]
+  const alice = new RecordingWatcher()
+  const bob = new RecordingWatcher()
   bob.forbidden.add(aclId)
   for (const watcher of [alice, bob]) watches.addData(watcher, '/a', WATCH_STANDARD)
   watches.deleted('/a', 1, aclId)

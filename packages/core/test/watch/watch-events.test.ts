@@ -178,7 +178,8 @@ test('data and child events of the root have the path /', () => {
 
 test('a one-shot watch gets one event, a persistent one gets them all', () => {
   const { bench, watches } = planted()
-  const [once, always] = [watch(watches, 'data', '/p/n'), watch(watches, 'persistent', '/p/n')]
+  const once = watch(watches, 'data', '/p/n')
+  const always = watch(watches, 'persistent', '/p/n')
   run(bench, bench.setData('/p/n', '1'), bench.setData('/p/n', '2'))
   expect([once.take(), always.take()]).toEqual([['data /p/n'], ['data /p/n', 'data /p/n']])
 })
@@ -197,7 +198,8 @@ test('a recursive watch gets the events of all descendants, and a persistent wat
   const bench = new PreparerFixture()
   const watches = new TextWatches(bench.database.watches)
   bench.apply(bench.create('/w'))
-  const [recursive, persistent] = [watch(watches, 'recursive', '/w'), watch(watches, 'persistent', '/w')]
+  const recursive = watch(watches, 'recursive', '/w')
+  const persistent = watch(watches, 'persistent', '/w')
   run(bench, bench.create('/w/y'), bench.setData('/w/y', ''), bench.create('/w/y/z'), bench.setData('/w', ''))
   run(bench, bench.delete('/w/y/z'), bench.delete('/w/y'), bench.delete('/w'), bench.create('/w'))
   expect(recursive.take()).toEqual([
@@ -361,7 +363,8 @@ test('read permission is checked when the event fires, not when the watch is set
 
 test('an event found during setWatches goes only to that watcher, with zxid -1', () => {
   const { bench, watches } = planted()
-  const [one, other] = [watch(watches, 'data', '/p/n'), watch(watches, 'data', '/p/n')]
+  const one = watch(watches, 'data', '/p/n')
+  const other = watch(watches, 'data', '/p/n')
   const path = areaOf('/p/n')
   bench.database.watches.notifyNow(one, EventType.nodeDataChanged, path, 0, 4)
   bench.database.watches.notifyNow(one, EventType.nodeDeleted, path, 0, 4)

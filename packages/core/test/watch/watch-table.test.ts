@@ -53,7 +53,8 @@ test('adding an existing mode changes nothing, and different modes are combined'
 
 test('a watch belongs to exactly one path and one watcher', () => {
   const watches = table()
-  const [one, other] = [new RecordingWatcher(), new RecordingWatcher()]
+  const one = new RecordingWatcher()
+  const other = new RecordingWatcher()
   watches.addData(one, '/a', WATCH_STANDARD)
   for (const path of ['/', '/a/', '/ab', '/A', '', '/a/b']) expect(watches.modes(one, path)).toEqual([0, 0])
   expect(watches.modes(other, '/a')).toEqual([0, 0])
@@ -88,7 +89,8 @@ test.each([
   ['persistent recursive', PERSISTENT_RECURSIVE, [WATCH_STANDARD | WATCH_PERSISTENT, WATCH_STANDARD | WATCH_PERSISTENT]],
 ])('removing watches of type %s removes only the modes of that type', (_type, [dataModes, childModes], left) => {
   const watches = table()
-  const [watcher, other] = [new RecordingWatcher(), new RecordingWatcher()]
+  const watcher = new RecordingWatcher()
+  const other = new RecordingWatcher()
   for (const who of [watcher, other]) {
     watches.addData(who, '/a', WATCH_STANDARD)
     watches.addChild(who, '/a', WATCH_STANDARD)
@@ -116,7 +118,8 @@ test('remove reports whether a watch existed at exactly that path', () => {
 
 test('removing a watcher removes all its watches and no others', () => {
   const watches = table()
-  const [gone, stays] = [new RecordingWatcher(), new RecordingWatcher()]
+  const gone = new RecordingWatcher()
+  const stays = new RecordingWatcher()
   for (let i = 0; i < 100; i++) {
     for (const watcher of [gone, stays]) {
       watches.addData(watcher, `/n${i}`, WATCH_STANDARD)
@@ -138,7 +141,8 @@ test('removing a watcher removes all its watches and no others', () => {
 
 test('a watcher with many watches is cleaned up in steps, but leaves the counts at once', () => {
   const watches = table()
-  const [gone, stays] = [new RecordingWatcher(), new RecordingWatcher()]
+  const gone = new RecordingWatcher()
+  const stays = new RecordingWatcher()
   const pathCount = 5000
   for (let i = 0; i < pathCount; i++) {
     watches.addPersistent(gone, `/n${i}`, i % 2 === 0)
@@ -276,7 +280,8 @@ test('the memory of a watch is released with the watch, not only with its watche
 
 test('the paths with data watches are listed with their watchers', () => {
   const watches = table()
-  const [one, other] = [new RecordingWatcher('one'), new RecordingWatcher('other')]
+  const one = new RecordingWatcher('one')
+  const other = new RecordingWatcher('other')
   watches.addData(one, '/a', WATCH_STANDARD)
   watches.addData(other, '/a', WATCH_PERSISTENT)
   watches.addPersistent(one, '/é', true)
@@ -296,7 +301,8 @@ test('the paths with data watches are listed with their watchers', () => {
 
 test('the listing gives the paths of a watcher, and the watchers and modes of a path', () => {
   const watches = table()
-  const [one, other] = [new RecordingWatcher('one'), new RecordingWatcher('other')]
+  const one = new RecordingWatcher('one')
+  const other = new RecordingWatcher('other')
   watches.addPersistent(one, '/é', false)
   watches.addData(one, '/é', WATCH_STANDARD)
   watches.addChild(other, '/é', WATCH_STANDARD)

@@ -9,7 +9,8 @@ type Software = 'tskeeper' | 'apache'
 function lead(followers: readonly Software[], observers: readonly Software[] = [], leaderSilenceLimitMs = 900, isServing = true) {
   const links = [...followers, ...observers].map((software, i) => ({ sid: i + 2, software }))
   type Link = (typeof links)[number]
-  const [forwarding, observing] = [links.slice(0, followers.length), links.slice(followers.length)]
+  const forwarding = links.slice(0, followers.length)
+  const observing = links.slice(followers.length)
   const committed = makeConfig([1, ...forwarding.map(({ sid }) => sid)], { observers: observing.map(({ sid }) => sid) })
   const leader = {
     ...{ forwarding, observing, committed, lastSeen: committed, lastCommitted: 7, lastProposed: 7 },

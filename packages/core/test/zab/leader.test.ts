@@ -253,7 +253,8 @@ test.each([
 
 test('a quorum is still joining if a follower has acknowledged NEWLEADER and left, while a slower one is synchronised', () => {
   const bench = new Bench({ voters: [1, 2, 3, 4, 5] })
-  const [two, three] = [bench.greet(2), bench.greet(3)]
+  const two = bench.greet(2)
+  const three = bench.greet(3)
   for (const link of [two, three]) bench.promise(link, 1, zxidOf(1, 4))
   bench.synchronise(two)
   bench.ack(two, 2, 0)
@@ -287,7 +288,8 @@ test('a follower that joins after the quorum of ACKEPOCHs is not checked for bei
 
 test('a leader sends UPTODATE only after a quorum has acknowledged NEWLEADER', () => {
   const bench = new Bench({ voters: [1, 2, 3, 4, 5] })
-  const [two, three] = [bench.greet(2), bench.greet(3)]
+  const two = bench.greet(2)
+  const three = bench.greet(3)
   for (const link of [two, three]) bench.promise(link, 1, zxidOf(1, 5))
   for (const link of [two, three]) bench.synchronise(link)
   bench.take()
@@ -328,7 +330,8 @@ test('a learner gets live packets from the end of its sync on, after NEWLEADER',
 test('a learner whose synchronisation fails is disconnected, and its slot is freed', () => {
   const bench = new Bench({ observers: [4, 5], snapshotSyncsMax: 1 })
   bench.lead(2)
-  const [four, five] = [bench.greet(4, 1, true), bench.greet(5, 1, true)]
+  const four = bench.greet(4, 1, true)
+  const five = bench.greet(5, 1, true)
   for (const link of [four, five]) bench.promise(link, 1, zxidOf(1, 1))
   bench.leader.beginSync(four, 'snap')
   bench.take()
@@ -843,7 +846,8 @@ test('the number of running synchronisations of each kind is reported whenever i
   const { syncCounts } = bench.effects
   bench.lead(2)
   expect(syncCounts.splice(0)).toEqual(['diff 1', 'diff 0'])
-  const [three, four] = [bench.greet(3), bench.greet(4, 1, true)]
+  const three = bench.greet(3)
+  const four = bench.greet(4, 1, true)
   for (const link of [three, four]) bench.promise(link, 1, zxidOf(1, 1))
   bench.leader.beginSync(three, 'snap')
   bench.leader.beginSync(four, 'snap')
@@ -857,7 +861,9 @@ test('the number of running synchronisations of each kind is reported whenever i
 test('the limit on concurrent snapshots refuses observers but not voters, and an acknowledgement frees a slot', () => {
   const bench = new Bench({ observers: [4, 5, 6], snapshotSyncsMax: 1 })
   bench.lead(2)
-  const [four, five, three] = [bench.greet(4, 1, true), bench.greet(5, 1, true), bench.greet(3)]
+  const four = bench.greet(4, 1, true)
+  const five = bench.greet(5, 1, true)
+  const three = bench.greet(3)
   for (const link of [four, five, three]) bench.promise(link, 1, zxidOf(1, 1))
 
   expect(bench.leader.beginSync(four, 'snap')).toBe(true)
@@ -930,7 +936,8 @@ test('a leader resigns if a pending reconfiguration needs an observer, because a
 test('I13: proposals need both quorums while a reconfiguration is pending, and only the new quorum afterwards', () => {
   const bench = new Bench({ isReconfigEnabled: true, committed: makeConfig([1, 2, 3], { version: 1 }) })
   const [two, three] = bench.lead(2, 3)
-  const [four, five] = [bench.join(4), bench.join(5)]
+  const four = bench.join(4)
+  const five = bench.join(5)
   if (two === undefined || three === undefined) throw new Error('a follower is missing')
   bench.leader.proposed(zxidOf(2, 1))
   bench.take()
@@ -1034,7 +1041,8 @@ test('a voter of only the proposed configuration may be ahead of the leader, but
     lastSeen: makeConfig([1, 4, 5], { version: zxidOf(1, 5) }),
   }
   const bench = new Bench(start)
-  const [two, four] = [bench.greet(2), bench.greet(4)]
+  const two = bench.greet(2)
+  const four = bench.greet(4)
   bench.promise(two, 1, zxidOf(1, 5))
   bench.take()
   bench.promise(four, 1, zxidOf(1, 8))
@@ -1099,7 +1107,8 @@ test('a member with a new disk does not complete a quorum while another member i
 
 test('a leader that missed the first writes does not count a new disk (rule promises-cover-quorums)', () => {
   const bench = new Bench({ voters: [1, 2, 3, 4, 5], hasTransactions: false })
-  const [newDisk, old] = [bench.greet(2, 0), bench.greet(3)]
+  const newDisk = bench.greet(2, 0)
+  const old = bench.greet(3)
 
   bench.send(newDisk, Packet.ackEpoch, 0, ackEpochBytes(0, []))
   bench.promise(old, 1, 0)
@@ -1148,13 +1157,15 @@ test('a new disk counts when every voter has accepted the epoch, or when an oper
 
 test('a new disk counts if every possible quorum contains a connected member with data', () => {
   const bench = new Bench({ voters: [1, 2, 3, 4] })
-  const [newDisk, old] = [bench.greet(2, 0), bench.greet(3)]
+  const newDisk = bench.greet(2, 0)
+  const old = bench.greet(3)
   bench.promise(newDisk, 0, 0)
   bench.promise(old, 1, zxidOf(1, 5))
   expect(bench.leader.phase).toBe('newLeader')
 
   const larger = new Bench({ voters: [1, 2, 3, 4, 5] })
-  const [another, older] = [larger.greet(2, 0), larger.greet(3)]
+  const another = larger.greet(2, 0)
+  const older = larger.greet(3)
   larger.promise(another, 0, 0)
   larger.promise(older, 1, zxidOf(1, 5))
   expect(larger.leader.phase).toBe('promises')
@@ -1372,7 +1383,8 @@ test('a late new disk also waits on its second connection, when it has already a
 test('learners that arrive while the leader stores an epoch get nothing before it is durable', () => {
   const bench = new Bench()
   bench.effects.onEpoch = () => {}
-  const [second, third] = [bench.greet(2), bench.greet(3)]
+  const second = bench.greet(2)
+  const third = bench.greet(3)
   bench.beat(1)
   expect(bench.take()).toEqual(['persist acceptedEpoch 2'])
   bench.leader.epochStored()
@@ -1726,7 +1738,8 @@ test('a winner goes on without an empty disk that does not connect, and a new en
 
 test('a learner that waits for its leader is not dropped as silent', () => {
   const bench = new Bench({ voters: [1, 2, 3, 4, 5] })
-  const [two, three] = [bench.greet(2), bench.greet(3)]
+  const two = bench.greet(2)
+  const three = bench.greet(3)
   for (const link of [two, three]) bench.promise(link, 1, zxidOf(1, 5))
   bench.synchronise(two)
   bench.ack(two, 2, 0)

@@ -5,7 +5,8 @@ import { PartitionDetector, type WaitingConnection } from '../../src/zab/partiti
 function serving(leaderSilenceLimitMs = 900) {
   const link = { isListening: true }
   const times: { release?: number; leave?: number; close?: number } = {}
-  let [nowMs, hasTimer] = [0, false]
+  let nowMs = 0
+  let hasTimer = false
   const detector: PartitionDetector = new PartitionDetector(
     { leaderSilenceLimitMs, syncLimitMs: 10_000 },
     {
@@ -45,7 +46,8 @@ test('the late timers of a busy server delay no step, and a pause is no silence'
 })
 
 test('silence counts only while the leader allows early failover, and the member reads its link', () => {
-  const [forbidden, deaf] = [serving(), serving()]
+  const forbidden = serving()
+  const deaf = serving()
   forbidden.detector.heartbeat(false, true)
   deaf.link.isListening = false
   expect([forbidden.pass(20_000), deaf.pass(20_000)]).toEqual([{}, {}])

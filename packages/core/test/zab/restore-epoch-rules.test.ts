@@ -77,7 +77,8 @@ test('exactly the disks stay outside that would without the skip, whichever epoc
 })
 
 test('a session that outlives a restore keeps the longer timeout that it has got since the backup', () => {
-  const [backup, present] = [installation(1, 1), installation(1, 2)]
+  const backup = installation(1, 1)
+  const present = installation(1, 2)
   backup.sessions.set(1n, 4000)
   present.sessions.set(1n, 9000)
   runRemainingSteps(endRestoredSessions(backup, present, { policy: 'changed', isContinued: true }, 3))

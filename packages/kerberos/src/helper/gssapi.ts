@@ -95,7 +95,10 @@ export class Gssapi {
     const held = new NativeResources(native)
     try {
       const call = this.caller('acceptor', `accept a ticket for ${principal} with ${keytab ?? 'the default keytab'}`)
-      const [name, credential, context, client] = [held.name(), held.credential(), held.context(), held.name()]
+      const name = held.name()
+      const credential = held.credential()
+      const context = held.context()
+      const client = held.name()
       const output = held.buffer()
       const flags: OutParameter<number> = [0]
       if (anyKeyOf === undefined) call(native.importName, input(Buffer.from(principal)), this.principalType, name)
@@ -103,7 +106,9 @@ export class Gssapi {
       call(native.acquireCredential, name[0], 0, this.mechanisms, GSS_C_ACCEPT, store, credential, null, null)
       call(native.acceptContext, context, credential[0], input(ticket), null, client, null, output, flags, null, null)
       if ((flags[0] & GSS_C_ANON_FLAG) !== 0) throw new KerberosError('the ticket is anonymous')
-      const [wrapped, exported, text] = [held.buffer(), held.buffer(), held.buffer()]
+      const wrapped = held.buffer()
+      const exported = held.buffer()
+      const text = held.buffer()
       call(native.displayName, client[0], text, null)
       call(native.wrap, context[0], 0, 0, input(offer), null, wrapped)
       call(native.exportContext, context, exported)
@@ -136,14 +141,14 @@ export class Gssapi {
         const minor: OutParameter<number> = [0]
         this.check(role, action, await callInThreadPool(run, minor, ...parameters), minor)
       }
-      const [name, credential, context, client, target] = [
-        held.name(),
-        held.credential(),
-        held.context(),
-        held.name(),
-        held.name(),
-      ]
-      const [output, exported, text] = [held.buffer(), held.buffer(), held.buffer()]
+      const name = held.name()
+      const credential = held.credential()
+      const context = held.context()
+      const client = held.name()
+      const target = held.name()
+      const output = held.buffer()
+      const exported = held.buffer()
+      const text = held.buffer()
       if (principal !== undefined) call(native.importName, input(Buffer.from(principal)), this.principalType, name)
       await callInPool(
         native.acquireCredential,
@@ -192,7 +197,8 @@ export class Gssapi {
     const held = new NativeResources(this.native)
     try {
       const call = this.caller('acceptor', action)
-      const [context, output] = [held.context(), held.buffer()]
+      const context = held.context()
+      const output = held.buffer()
       call(this.native.importContext, input(exported), context)
       use(call, context[0], output)
       return this.bytesOf(output)

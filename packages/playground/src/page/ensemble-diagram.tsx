@@ -115,7 +115,8 @@ export function EnsembleDiagram({ run, hasHeartbeats, selectedId, onSelect }: En
   for (const machine of clientMachines) labels.reserve(positionOf(machine), isCrowded ? [28, 28] : [boxWidth, 46])
 
   const line = (from: Machine, to: Machine, isUsed: boolean): JSX.Element | null => {
-    const [[x1, y1], [x2, y2]] = [positionOf(from), positionOf(to)]
+    const [x1, y1] = positionOf(from)
+    const [x2, y2] = positionOf(to)
     const isCut = traffic.isCut({ from, to }) || traffic.isCut({ from: to, to: from })
     const delayMs = Math.max(network.extraMs(from.address, to.address), network.extraMs(to.address, from.address))
     if (!isUsed && !isCut && clientMachines.includes(from)) return null
@@ -143,9 +144,11 @@ export function EnsembleDiagram({ run, hasHeartbeats, selectedId, onSelect }: En
     const rank = counts.get(from.name + to.name) ?? 0
     counts.set(from.name + to.name, rank + 1)
     if (rank >= (traffic.isCut(message) ? 1 : LINK_MESSAGES_MAX)) return null
-    const [[x1, y1], [x2, y2]] = [positionOf(from), positionOf(to)]
+    const [x1, y1] = positionOf(from)
+    const [x2, y2] = positionOf(to)
     const length = Math.hypot(x2 - x1, y2 - y1)
-    const [dx, dy] = [(x2 - x1) / length, (y2 - y1) / length]
+    const dx = (x2 - x1) / length
+    const dy = (y2 - y1) / length
     // A message travels between the edges of the two boxes, on its own side of the line.
     const gap = Math.min(length * 0.45, 88 / Math.abs(dx), 44 / Math.abs(dy))
     const progress = Math.min(traffic.progressOf(message, run.nowMs), traffic.isCut(message) ? 0.15 : 1)

@@ -38,7 +38,8 @@ function LessonGuide({ player, lesson, run }: Props & { readonly lesson: Lesson;
     void player.act(['step'])
   }
   // One button serves all steps, so that it keeps the keyboard's focus.
-  let [label, onClick] = [step?.button, begin]
+  let label = step?.button
+  let onClick = begin
   if (hasFailed) [label, onClick] = ['Start this lesson again', again]
   else if (run.isInStep && !player.isPlaying) [label, onClick] = ['Continue', () => void player.toggle()]
   else if (run.isInStep) [label, onClick] = ['Skip to the result', () => void player.finish()]

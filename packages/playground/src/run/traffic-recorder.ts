@@ -39,7 +39,8 @@ export class TrafficRecorder {
   /** Returns the tap that records a new connection. It also forwards to `checks`, the simulator's own tap. */
   private opened(client: Machine, server: Machine, port: number, checks: ConnectionTap | null): ConnectionTap {
     const connection = { server }
-    const [up, down] = [this.direction(client, server, port, true), this.direction(server, client, port, false)]
+    const up = this.direction(client, server, port, true)
+    const down = this.direction(server, client, port, false)
     const close = (): void => {
       for (const { pending } of [up, down]) for (const { message } of pending.splice(0)) this.end(message, true)
       up.isClosed = down.isClosed = true

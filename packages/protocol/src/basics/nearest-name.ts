@@ -37,7 +37,8 @@ function letterPairs(word: string): string[] {
  * Whether `key` is a typo of `name`. Stricter than `nearestName`, because a match can cause an error: `node` must not match `mode`.
  */
 export function isMisspelling(key: string, name: string): boolean {
-  const [from, to] = [stemOf(key), stemOf(name)]
+  const from = stemOf(key)
+  const to = stemOf(name)
   if (from === to) return true
   if (Math.abs(from.length - to.length) > 2) return false
   const distance = editDistance(from, to)

@@ -1,25 +1,25 @@
-// Queue entries are named `_c_<uuid>-entry-<rank>-<number>`, with a UUID of version 7 that tells when the job was first due.
+// Queue jobs are named `_c_<uuid>-entry-<rank>-<number>`, with a UUID of version 7 that tells when the job was first due.
 // The rank has a fixed width, to distinguish it from the number.
-// Entries are taken in order of rank, and within a rank in order of creation.
+// Jobs are taken in order of rank, and within a rank in order of creation.
 //
-// An entry that is delayed or waits for another attempt has `retry-<attempts>-<due time>-` before that name. kazoo does not read
-// this prefix, and takes the entry like any other. The attempts have a leading zero if a handler has given the job back with a delay.
+// A job that is delayed or waits for another attempt has `retry-<attempts>-<due time>-` before that name. kazoo does not read
+// this prefix, and takes the job like any other. The attempts have a leading zero if a handler has given the job back with a delay.
 //
-// A deduplication key is part of the name, too: `_c_<uuid>-key=<key>=entry-...`. So it lasts exactly as long as the entry is in the
-// queue, whichever library renames or deletes the entry.
+// A deduplication key is part of the name, too: `_c_<uuid>-key=<key>=entry-...`. So it lasts exactly as long as the job is in the
+// queue, whichever library renames or deletes the job.
 
 import { parseSequence } from './sequence.ts'
 
 /** The child nodes of a queue. kazoo's LockingQueue also uses `entries` and `taken`. */
 export const ENTRIES_DIRECTORY = 'entries'
 export const CLAIMS_DIRECTORY = 'taken'
-/** The wait queue in which idle consumers take turns. Its nodes are those of a lock. */
+/** The wait queue in which idle workers take turns. Its nodes are those of a lock. */
 export const WAITING_DIRECTORY = 'waiting'
 export const RECEIPTS_DIRECTORY = 'receipts'
 /** The queue of the failed jobs. */
 export const DEAD_LETTER_DIRECTORY = 'failed'
 /**
- * While this persistent child exists, consumers claim no entries. kazoo ignores it. The prefix keeps it apart from a
+ * While this persistent child exists, workers claim no jobs. kazoo ignores it. The prefix keeps it apart from a
  * program's own flag `paused`.
  */
 export const PAUSE_NODE = '_tskeeper_paused'
@@ -27,22 +27,22 @@ export const PAUSE_NODE = '_tskeeper_paused'
 export const TIMED_PAUSE_NODE = '_tskeeper_paused_for'
 /** The persistent child with the queue's limits: see `limitsText`. kazoo ignores it. */
 export const LIMITS_NODE = '_tskeeper_limits'
-/** The persistent child that consumers write with each claim while the queue has limits. */
+/** The persistent child that workers write with each claim while the queue has limits. */
 export const ADMISSIONS_NODE = '_tskeeper_admissions'
-/** The child that a claim creates and deletes in its entry, whose `cversion` so counts the attempts. */
+/** The child that a claim creates and deletes in its job, whose `cversion` so counts the attempts. */
 export const ATTEMPT_NODE = '_tskeeper_attempt'
 /** The jobs of kazoo's `Queue` and of Curator's queues, which are children of the queue itself. */
 export const FLAT_JOB: RegExp = /^(?:entry-\d{3}-|queue-.*|qn-)\d{10}$/s
 
-/** The parts of an entry's name. */
-export interface EntryName {
+/** The parts of a job's name. */
+export interface JobName {
   readonly name: string
   /** The priority or the due time. Lower ranks are taken first. */
   readonly rank: number
   readonly sequence: number
   /** The name without the prefix of delays and retries. */
   readonly firstName: string
-  /** The number of attempts made before the entry was last renamed for a retry. */
+  /** The number of attempts made before the job was last renamed for a retry. */
   readonly attempts: number
   /** The time of the next attempt, in milliseconds since 1970; 0 without a delay or retry. See also `isDelayed`. */
   readonly retryAtMs: number
@@ -54,19 +54,19 @@ export interface EntryName {
  * A node with a longer name is no job. That bounds the work and the reply of each request about a queue. The recipes' longest names, those
  * of failed jobs with long keys, have about 1,200 characters.
  */
-export const ENTRY_NAME_LENGTH_MAX = 2048
+export const JOB_NAME_LENGTH_MAX = 2048
 
 /** The width of a rank. It fits a timestamp in milliseconds for thousands of years, and is still a safe integer. */
 const RANK_DIGITS = 15
 /** Largest rank. */
 export const RANK_MAX: number = 10 ** RANK_DIGITS - 1
 
-/** The text before the number in the name of an entry with this rank. */
+/** The text before the number in the name of a job with this rank. */
 export function entryPrefix(rank: number): string {
   return `entry-${String(rank).padStart(RANK_DIGITS, '0')}-`
 }
 
-/** The text before `entryPrefix` in the name of an entry with this key. Different keys give different texts. */
+/** The text before `entryPrefix` in the name of a job with this key. Different keys give different texts. */
 export function keyPrefix(key: string): string {
   return `key=${key.replace(/[^\w.:@-]/g, (unit) => `%${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)}=`
 }
@@ -76,13 +76,13 @@ export function keyPrefixOf(name: string): string | null {
   return name.includes('=') ? (/key=[^=]*=/.exec(name)?.[0] ?? null) : null
 }
 
-/** The `firstName` that an entry of a dead-letter queue had in its own queue. Null if it was put there directly. */
-export function nameBeforeFailure({ firstName }: EntryName): string | null {
+/** The `firstName` that a job of a dead-letter queue had in its own queue. Null if it was put there directly. */
+export function nameBeforeFailure({ firstName }: JobName): string | null {
   return /^(.*entry-\d+--?\d+)-entry-0{15}--?\d+$/.exec(firstName)?.[1] ?? null
 }
 
 /**
- * A job's id: the UUID in its entry's name, as shown in consumers' logs. kazoo's entries have no UUID, so their whole name is used. Their
+ * A job's id: the UUID in its job's name, as shown in workers' logs. kazoo's jobs have no UUID, so their whole name is used. Their
  * first name alone would not be unique, because the numbers start again when the servers delete an empty directory.
  */
 export function jobIdOf(path: string): string {
@@ -93,10 +93,10 @@ export function jobIdOf(path: string): string {
 
 /** Whether a text can be a result of `jobIdOf`. */
 export function isJobId(text: string): boolean {
-  return /^[\da-f-]{36}$/.test(text) || (!text.includes('/') && parseEntryName(text) !== null)
+  return /^[\da-f-]{36}$/.test(text) || (!text.includes('/') && parseJobName(text) !== null)
 }
 
-/** An entry's `firstName` with another rank. The ranks of kazoo's entries stay. */
+/** A job's `firstName` with another rank. The ranks of kazoo's jobs stay. */
 export function withRank(firstName: string, rank: number): string {
   return firstName.replace(/entry-\d{15}-(?=-?\d+$)/, entryPrefix(rank))
 }
@@ -112,46 +112,48 @@ export function parseClaimText(text: string): { readonly mark: string; readonly 
   return space < 0 ? { mark: text, workerName: '' } : { mark: text.slice(0, space), workerName: text.slice(space + 1) }
 }
 
-/** Matches the rank in an entry's name. Three-digit ranks come from kazoo's LockingQueue, which uses the same directories. */
+/** Matches the rank in a job's name. Three-digit ranks come from kazoo's LockingQueue, which uses the same directories. */
 const KIND = /^.*(entry-(\d{15}|\d{3})-)/s
 
 const TIMED_ID = /^_c_[\da-f]{8}-[\da-f]{4}-7/
 const RETRY = /^retry-(\d{1,15})-(\d{1,16})-/
 
-/** The smallest real due time. Smaller values only make the name unique for an entry that was requeued without a delay. */
+/** The smallest real due time. Smaller values only make the name unique for a job that was requeued without a delay. */
 const DELAYED_FROM_MS = 1_000_000
 
 /**
- * The new name of a requeued entry. It differs from all of the entry's earlier names, so after a lost reply the client can check
+ * The new name of a requeued job. It differs from all of the job's earlier names, so after a lost reply the client can check
  * whether the requeue succeeded. `atMs` is 0 if there is no delay.
  */
-export function retryName(
-  entry: Pick<EntryName, 'firstName' | 'attempts' | 'retryAtMs'>,
-  attempts: number,
-  atMs: number,
-): string {
+export function retryName(entry: Pick<JobName, 'firstName' | 'attempts' | 'retryAtMs'>, attempts: number, atMs: number): string {
   const leastMs = attempts > entry.attempts ? 1 : entry.retryAtMs + 1
   return `retry-${attempts}-${Math.max(Math.ceil(atMs), leastMs)}-${entry.firstName}`
 }
 
+/** The name that a failed job gets back in its own queue. Null if it has not failed. */
+export function requeuedName(failed: JobName): string | null {
+  const firstName = nameBeforeFailure(failed)
+  return firstName === null ? null : retryName({ firstName, attempts: 0, retryAtMs: 0 }, 0, 0)
+}
+
 /** The `retryName` of a job that its handler has given back until `atMs`. */
-export function postponedName(entry: EntryName, attempts: number, atMs: number): string {
+export function postponedName(entry: JobName, attempts: number, atMs: number): string {
   return retryName(entry, attempts, atMs).replace('retry-', 'retry-0')
 }
 
-/** Whether an entry was requeued with a delay. In queues that earlier releases stored, all retries are marked as delayed. */
-export function isDelayed({ retryAtMs }: Pick<EntryName, 'retryAtMs'>): boolean {
+/** Whether a job was requeued with a delay. In queues that earlier releases stored, all retries are marked as delayed. */
+export function isDelayed({ retryAtMs }: Pick<JobName, 'retryAtMs'>): boolean {
   return retryAtMs >= DELAYED_FROM_MS
 }
 
-/** Whether the job was requeued with a delay after its second or a later attempt, or was postponed. Such an entry is called a *repeater*. */
-export function isRepeatedRetry(entry: Pick<EntryName, 'name' | 'attempts' | 'retryAtMs'>): boolean {
+/** Whether the job was requeued with a delay after its second or a later attempt, or was postponed. Such a job is called a *repeater*. */
+export function isRepeatedRetry(entry: Pick<JobName, 'name' | 'attempts' | 'retryAtMs'>): boolean {
   return isDelayed(entry) && (entry.attempts > 1 || /^retry-0\d/.test(entry.name))
 }
 
-/** Returns null if `name` is not an entry's name. */
-export function parseEntryName(name: string): EntryName | null {
-  if (name.length > ENTRY_NAME_LENGTH_MAX) return null
+/** Returns null if `name` is not a job's name. */
+export function parseJobName(name: string): JobName | null {
+  if (name.length > JOB_NAME_LENGTH_MAX) return null
   const [, kind, rank] = KIND.exec(name) ?? []
   const sequence = kind === undefined ? null : parseSequence(name, kind)
   if (sequence === null) return null
@@ -161,21 +163,21 @@ export function parseEntryName(name: string): EntryName | null {
   return { name, rank: Number(rank), sequence, firstName, attempts: Number(attempts), retryAtMs: Number(retryAtMs), idTimeMs }
 }
 
-/** How often an entry has been claimed since it was created or renamed. Undoing a claim raises its `aversion`. */
+/** How often a job has been claimed since it was created or renamed. Undoing a claim raises its `aversion`. */
 export function claimCountOf(stat: { readonly cversion: number; readonly aversion: number }): number {
   return (stat.cversion >> 1) - stat.aversion
 }
 
-/** The time from which an entry may be taken. With `isRankTime`, as in a delay queue, its rank counts as a time. */
-export function dueMs(entry: EntryName, isRankTime: boolean): number {
+/** The time from which a job may be taken. With `isRankTime`, as in a delay queue, its rank counts as a time. */
+export function dueMs(entry: JobName, isRankTime: boolean): number {
   return Math.max(entry.retryAtMs, isRankTime ? entry.rank : 0)
 }
 
 /**
  * When a job was or will be first due, however often it has been put back since. Without a time in its id, only the ctime of its present
- * entry can tell. So it does for a job whose delay was ended early.
+ * job can tell. So it does for a job whose delay was ended early.
  */
-export function firstDueMs(entry: EntryName, ctimeMs: number, isRankTime: boolean): number {
+export function firstDueMs(entry: JobName, ctimeMs: number, isRankTime: boolean): number {
   const hasRun = entry.attempts > 0 || isRepeatedRetry(entry)
   const byEntry = Math.max(ctimeMs, hasRun ? 0 : dueMs(entry, isRankTime))
   return entry.idTimeMs === 0 ? byEntry : Math.min(entry.idTimeMs, byEntry)
@@ -194,14 +196,14 @@ export function pauseRestMs(durationMs: number, ctimeMs: number, nowMs: number):
   return Math.abs(nowMs - ctimeMs) < durationMs ? Math.min(durationMs, ctimeMs + durationMs - nowMs) : 0
 }
 
-/** The order in which entries are taken. The name breaks ties once the directory's sequence counter is exhausted. */
-export function compareEntries(left: EntryName, right: EntryName): number {
+/** The order in which jobs are taken. The name breaks ties once the directory's sequence counter is exhausted. */
+export function compareJobs(left: JobName, right: JobName): number {
   // Unsigned, so that numbers after the counter's overflow come last. Sorted lists need a total order, which a circular one is not.
   const byAge = left.rank - right.rank || (left.sequence >>> 0) - (right.sequence >>> 0)
   return byAge || compareText(left.firstName, right.firstName) || compareText(left.name, right.name)
 }
 
-/** The limits of a queue, for all its consumers together. Null means no limit. */
+/** The limits of a queue, for all its workers together. Null means no limit. */
 export interface QueueLimits {
   readonly runningMax: number | null
   readonly rate: { readonly count: number; readonly windowMs: number } | null

@@ -1,5 +1,6 @@
 // How a queue's jobs are ordered, counted and chosen. Servers and clients share it, so both hand out the same jobs in the same order.
 
+export * from './claim-transaction.ts'
 export * from './job-choice.ts'
 export * from './job-index.ts'
 export * from './job-queries.ts'

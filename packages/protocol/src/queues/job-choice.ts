@@ -4,7 +4,7 @@
 // take turns with the others. A job that the worker could not move waits as if it were at the queue's end. And a job that may crash the
 // worker is handed out only as the worker's terms allow.
 
-import { compareEntries, dueMs, type EntryName, isRepeatedRetry, pauseRestMs, type QueueLimits } from '../layouts/queue.ts'
+import { compareJobs, dueMs, isRepeatedRetry, type JobName, pauseRestMs, type QueueLimits } from '../layouts/queue.ts'
 import { compareRepeaters, compareRetries, type JobIndex } from './job-index.ts'
 import { type ClaimRecord, claimsInWindow } from './rate-log.ts'
 import { merged } from './sorted-list.ts'
@@ -17,9 +17,9 @@ export interface WorkerTerms {
   readonly count: number
   /** The worker's clock, which decides what is due. */
   readonly nowMs: number
-  /** Whether an entry's rank is its due time instead of its priority. */
+  /** Whether a job's rank is its due time instead of its priority. */
   readonly isRankTime: boolean
-  /** The names of entries to leave out, and of those that come after all others. */
+  /** The names of jobs to leave out, and of those that come after all others. */
   readonly skipped: readonly string[]
   readonly demoted: readonly string[]
   /** The priorities whose failing jobs let the other jobs go first. Null means all. */
@@ -57,9 +57,9 @@ export interface KnownQueue {
   readonly index: JobIndex
   /** The names whose state is newer than `index`, and that state. */
   readonly newer?: { readonly names: { has(name: string): boolean }; readonly index: JobIndex }
-  /** How many attempts under the entry's present name had no result. */
-  interruptionsOf(entry: EntryName): number
-  /** The most entries to visit in one list. */
+  /** How many attempts under the job's present name had no result. */
+  interruptionsOf(entry: JobName): number
+  /** The most jobs to visit in one list. */
   readonly scanMax: number
 }
 
@@ -83,9 +83,9 @@ export function roomOf({ isPaused, timedPause, limits, claimCount, log, nowMs }:
   return { count, waitMs, recent }
 }
 
-export function riskOf({ attempts }: Pick<EntryName, 'attempts'>, interruptions: number, attemptsMax: number): number {
+export function riskOf({ attempts }: Pick<JobName, 'attempts'>, interruptions: number, attemptsMax: number): number {
   const attempt = attempts + interruptions + 1
-  // An entry without attempts left is no risk, because it moves to `failed` without running.
+  // A job without attempts left is no risk, because it moves to `failed` without running.
   if (attempt > attemptsMax) return 0
   const last = attempt === attemptsMax ? Risk.last : 0
   return interruptions <= 0 ? last : Risk.interrupted + last + (last > 0 || interruptions > 1 ? Risk.suspect : 0)
@@ -109,12 +109,14 @@ export function chooseJobs(queue: KnownQueue, room: Pick<Room, 'count'>, terms: 
   return choice
 }
 
-/** The free entries that are due, in the order of their turns. `onLater` gets the due times of those that come next. */
-function* inTurn(queue: KnownQueue, terms: WorkerTerms, onLater: (atMs: number) => void): Generator<EntryName> {
+/** The free jobs that are due, in the order of their turns. `onLater` gets the due times of those that come next. */
+function* inTurn(queue: KnownQueue, terms: WorkerTerms, onLater: (atMs: number) => void): Generator<JobName> {
   const { nowMs, isRankTime, yielding } = terms
-  const [skipped, demoted, last] = [new Set(terms.skipped), new Set(terms.demoted), [] as EntryName[]]
-  /** `order` is the time by which the entries are sorted, if any. Behind an entry that waits for that time, none is due earlier. */
-  function* due(entries: Iterable<EntryName>, isOld: boolean, order: 'rank' | 'retryAtMs' | null): Lane {
+  const skipped = new Set(terms.skipped)
+  const demoted = new Set(terms.demoted)
+  const last = [] as JobName[]
+  /** `order` is the time by which the jobs are sorted, if any. Behind a job that waits for that time, none is due earlier. */
+  function* due(entries: Iterable<JobName>, isOld: boolean, order: 'rank' | 'retryAtMs' | null): Lane {
     let left = queue.scanMax
     for (const entry of entries) {
       if (isOld && queue.newer?.names.has(entry.name)) continue
@@ -127,7 +129,8 @@ function* inTurn(queue: KnownQueue, terms: WorkerTerms, onLater: (atMs: number) 
     }
   }
   const compareFailing = isRankTime ? compareRetries : compareRepeaters
-  const [others, repeaters]: [Lane[], Lane[]] = [[], []]
+  const others: Lane[] = []
+  const repeaters: Lane[] = []
   for (const index of queue.newer === undefined ? [queue.index] : [queue.index, queue.newer.index]) {
     const isOld = index === queue.index
     others.push(due(index.ready.from(), isOld, isRankTime ? 'rank' : null))
@@ -139,20 +142,20 @@ function* inTurn(queue: KnownQueue, terms: WorkerTerms, onLater: (atMs: number) 
     others.push(
       early
         .filter((entry) => !isRepeatedRetry(entry))
-        .sort(compareEntries)
+        .sort(compareJobs)
         .values(),
     )
     repeaters.push(early.filter(isRepeatedRetry).sort(compareFailing).values())
   }
-  const priorityOf = ({ rank }: EntryName): number => (isRankTime ? 0 : rank)
-  const precedes = (other: EntryName, repeater: EntryName): boolean =>
-    compareEntries(other, repeater) < 0 ||
+  const priorityOf = ({ rank }: JobName): number => (isRankTime ? 0 : rank)
+  const precedes = (other: JobName, repeater: JobName): boolean =>
+    compareJobs(other, repeater) < 0 ||
     (priorityOf(other) === priorityOf(repeater) && (yielding?.includes(priorityOf(repeater)) ?? true))
-  const sorted = (lanes: Lane[], compare: typeof compareEntries): Lane =>
+  const sorted = (lanes: Lane[], compare: typeof compareJobs): Lane =>
     lanes.reduce((all, lane) => merged(all, lane, (left, right) => compare(left, right) < 0))
-  if (repeaters.length === 0) yield* sorted(others, compareEntries)
-  else yield* merged(sorted(others, compareEntries), sorted(repeaters, compareFailing), precedes)
-  yield* last.filter(({ name }) => !skipped.has(name)).sort(compareEntries)
+  if (repeaters.length === 0) yield* sorted(others, compareJobs)
+  else yield* merged(sorted(others, compareJobs), sorted(repeaters, compareFailing), precedes)
+  yield* last.filter(({ name }) => !skipped.has(name)).sort(compareJobs)
 }
 
-type Lane = IteratorObject<EntryName, undefined>
+type Lane = IteratorObject<JobName, undefined>

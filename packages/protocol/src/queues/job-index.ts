@@ -2,93 +2,93 @@
 // client from listings and a watch.
 
 import {
-  compareEntries,
+  compareJobs,
   dueMs,
-  ENTRY_NAME_LENGTH_MAX,
-  type EntryName,
   isDelayed,
   isRepeatedRetry,
+  JOB_NAME_LENGTH_MAX,
+  type JobName,
   jobIdOf,
   keyPrefixOf,
-  parseEntryName,
+  parseJobName,
 } from '../layouts/queue.ts'
 import { SortedList } from './sorted-list.ts'
 
-/** Entries by a text that nearly always belongs to one: copies of a job share its id, and `requeue` ignores keys. */
+/** Jobs by a text that nearly always belongs to one: copies of a job share its id, and `requeue` ignores keys. */
 class EntryTable {
-  private readonly entries = new Map<string, EntryName | SortedList<EntryName>>()
+  private readonly entries = new Map<string, JobName | SortedList<JobName>>()
 
   /** In the queue's order. */
-  all(text: string): Iterable<EntryName> {
+  all(text: string): Iterable<JobName> {
     const found = this.entries.get(text)
     return found instanceof SortedList ? found.from() : found === undefined ? [] : [found]
   }
 
-  last(text: string): EntryName | undefined {
+  last(text: string): JobName | undefined {
     const found = this.entries.get(text)
     return found instanceof SortedList ? found.lastBefore(() => false) : found
   }
 
-  add(text: string, entry: EntryName): void {
+  add(text: string, entry: JobName): void {
     const found = this.entries.get(text)
     if (found === undefined) return void this.entries.set(text, entry)
-    const list = found instanceof SortedList ? found : new SortedList(compareEntries)
-    if (list !== found) list.add(found as EntryName)
+    const list = found instanceof SortedList ? found : new SortedList(compareJobs)
+    if (list !== found) list.add(found as JobName)
     list.add(entry)
     this.entries.set(text, list)
   }
 
-  delete(text: string, entry: EntryName): void {
+  delete(text: string, entry: JobName): void {
     const found = this.entries.get(text)
     if (!(found instanceof SortedList && found.delete(entry) && found.size > 0)) this.entries.delete(text)
   }
 }
 
 export class JobIndex {
-  /** The total length of all entry names. */
+  /** The total length of all job names. */
   nameLength = 0
-  /** The entries with and without a claim, in the queue's order. */
-  readonly running: SortedList<EntryName> = new SortedList(compareEntries)
-  readonly free: SortedList<EntryName> = new SortedList(compareEntries)
-  /** The entries whose ids have a time, by that time. */
-  readonly byAge: SortedList<EntryName> = new SortedList(
-    (left, right) => left.idTimeMs - right.idTimeMs || compareEntries(left, right),
+  /** The jobs with and without a claim, in the queue's order. */
+  readonly running: SortedList<JobName> = new SortedList(compareJobs)
+  readonly free: SortedList<JobName> = new SortedList(compareJobs)
+  /** The jobs whose ids have a time, by that time. */
+  readonly byAge: SortedList<JobName> = new SortedList(
+    (left, right) => left.idTimeMs - right.idTimeMs || compareJobs(left, right),
   )
-  /** The free entries that were delayed or put back, by the time in their names. */
-  readonly retries: SortedList<EntryName> = new SortedList(compareRetries)
-  /** The free entries that have a due time in a delay queue, by that time. */
-  readonly timed: SortedList<EntryName> = new SortedList((left, right) => compareDueTimes(left, right, true))
-  /** The free entries without those that keep failing, and without retries that `advance` has not reached: nobody steps over those. */
-  readonly ready: SortedList<EntryName> = new SortedList(compareEntries)
-  /** The entries that keep failing, as far as `advance` has reached them. Two orders, because all types of queue at a path share an index. */
-  readonly repeatersByTime: SortedList<EntryName> = new SortedList(compareRetries)
-  readonly repeatersByRank: SortedList<EntryName> = new SortedList(compareRepeaters)
-  private readonly byName = new Map<string, EntryName>()
+  /** The free jobs that were delayed or put back, by the time in their names. */
+  readonly retries: SortedList<JobName> = new SortedList(compareRetries)
+  /** The free jobs that have a due time in a delay queue, by that time. */
+  readonly timed: SortedList<JobName> = new SortedList((left, right) => compareDueTimes(left, right, true))
+  /** The free jobs without those that keep failing, and without retries that `advance` has not reached: nobody steps over those. */
+  readonly ready: SortedList<JobName> = new SortedList(compareJobs)
+  /** The jobs that keep failing, as far as `advance` has reached them. Two orders, because all types of queue at a path share an index. */
+  readonly repeatersByTime: SortedList<JobName> = new SortedList(compareRetries)
+  readonly repeatersByRank: SortedList<JobName> = new SortedList(compareRepeaters)
+  private readonly byName = new Map<string, JobName>()
   private readonly byId = new EntryTable()
   private readonly byKey = new EntryTable()
   private readonly claims = new Set<string>()
   /** The last of `retries` that `advance` has reached. It may be gone. */
-  private reached: EntryName | undefined
+  private reached: JobName | undefined
 
   get size(): number {
     return this.free.size + this.running.size
   }
 
-  get(name: string): EntryName | undefined {
+  get(name: string): JobName | undefined {
     return this.byName.get(name)
   }
 
-  /** For one of kazoo's entries, it also finds the names that retries have given it. */
-  withId(id: string): Iterable<EntryName> {
+  /** For one of kazoo's jobs, it also finds the names that retries have given it. */
+  withId(id: string): Iterable<JobName> {
     return this.byId.all(lastingIdOf(id))
   }
 
   /** `key` is a `keyPrefix`. */
-  withKey(key: string): Iterable<EntryName> {
+  withKey(key: string): Iterable<JobName> {
     return this.byKey.all(key)
   }
 
-  lastWithKey(key: string): EntryName | undefined {
+  lastWithKey(key: string): JobName | undefined {
     return this.byKey.last(key)
   }
 
@@ -96,9 +96,9 @@ export class JobIndex {
     return this.claims.has(name)
   }
 
-  /** Returns false for a known name, and for one that is no entry's. */
+  /** Returns false for a known name, and for one that is no job's. */
   add(name: string): boolean {
-    const entry = this.byName.has(name) ? null : parseEntryName(name)
+    const entry = this.byName.has(name) ? null : parseJobName(name)
     if (entry === null) return false
     this.byName.set(name, entry)
     this.enter(entry, 'add')
@@ -116,9 +116,9 @@ export class JobIndex {
     return true
   }
 
-  /** Records that a claim exists or not, and returns whether that is new. Its entry need not exist. */
+  /** Records that a claim exists or not, and returns whether that is new. Its job need not exist. */
   setClaim(name: string, isClaimed: boolean): boolean {
-    if (name.length > ENTRY_NAME_LENGTH_MAX) return false
+    if (name.length > JOB_NAME_LENGTH_MAX) return false
     const { size } = this.claims
     this.claims[isClaimed ? 'add' : 'delete'](name)
     const entry = size === this.claims.size ? null : this.byName.get(name)
@@ -129,7 +129,7 @@ export class JobIndex {
     return entry !== null
   }
 
-  /** Replaces the entries with those in a listing of their directory. */
+  /** Replaces the jobs with those in a listing of their directory. */
   setEntries(names: readonly string[]): void {
     const listed = new Set(names)
     for (const name of this.byName.keys()) if (!listed.has(name)) this.delete(name)
@@ -160,15 +160,15 @@ export class JobIndex {
   }
 
   /** The retries that `advance` has not reached, by time. */
-  unreached(): Generator<EntryName, undefined> {
+  unreached(): Generator<JobName, undefined> {
     return this.retries.from((entry) => !this.isReached(entry))
   }
 
-  private isReached(entry: EntryName): boolean {
+  private isReached(entry: JobName): boolean {
     return this.reached !== undefined && compareRetries(entry, this.reached) <= 0
   }
 
-  private enter(entry: EntryName, change: 'add' | 'delete'): void {
+  private enter(entry: JobName, change: 'add' | 'delete'): void {
     const key = keyPrefixOf(entry.name)
     this.byId[change](lastingIdOf(entry.name), entry)
     if (key !== null) this.byKey[change](key, entry)
@@ -176,7 +176,7 @@ export class JobIndex {
     this.sort(entry, this.claims.has(entry.name), change)
   }
 
-  private sort(entry: EntryName, isClaimed: boolean, change: 'add' | 'delete'): void {
+  private sort(entry: JobName, isClaimed: boolean, change: 'add' | 'delete'): void {
     if (isClaimed) return void this.running[change](entry)
     this.free[change](entry)
     if (isDelayed({ retryAtMs: dueMs(entry, true) })) this.timed[change](entry)
@@ -184,7 +184,7 @@ export class JobIndex {
     if (entry.retryAtMs === 0 || this.isReached(entry)) this.sortReached(entry, change)
   }
 
-  private sortReached(entry: EntryName, change: 'add' | 'delete'): void {
+  private sortReached(entry: JobName, change: 'add' | 'delete'): void {
     if (!isRepeatedRetry(entry)) return void this.ready[change](entry)
     this.repeatersByTime[change](entry)
     this.repeatersByRank[change](entry)
@@ -197,15 +197,15 @@ function lastingIdOf(name: string): string {
   return id.startsWith('retry-') ? id.replace(/^retry-\d+-\d+-/, '') : id
 }
 
-export function compareDueTimes(left: EntryName, right: EntryName, isRankTime: boolean): number {
-  return dueMs(left, isRankTime) - dueMs(right, isRankTime) || compareEntries(left, right)
+export function compareDueTimes(left: JobName, right: JobName, isRankTime: boolean): number {
+  return dueMs(left, isRankTime) - dueMs(right, isRankTime) || compareJobs(left, right)
 }
 
-export function compareRetries(left: EntryName, right: EntryName): number {
+export function compareRetries(left: JobName, right: JobName): number {
   return compareDueTimes(left, right, false)
 }
 
 /** Jobs of one priority that keep failing go by their due times, so that they do not starve each other. */
-export function compareRepeaters(left: EntryName, right: EntryName): number {
+export function compareRepeaters(left: JobName, right: JobName): number {
   return left.rank - right.rank || compareRetries(left, right)
 }

@@ -4,7 +4,7 @@
 // operations:
 //
 //   create <queue>/taken/_tskeeper_claim, with a `ClaimRequest`   the claims that the terms, the pause and the limits allow
-//   create <queue>/entries/<name with a key>                      the same, or a check if an entry has that key
+//   create <queue>/entries/<name with a key>                      the same, or a check if a job has that key
 //
 // The marker then fails with BAD_ARGUMENTS while the leader builds its index. It fails with BAD_VERSION if the leader has no memory for
 // one, or lacks the extension, or if the multi exceeds `MARKERS_MAX` or `MARKED_OPS_MAX`.
@@ -14,7 +14,7 @@
 //   request   path | false | int QUEUE_MARKER | int bytesMax | string: a `JobQuery` or a `Look` as JSON
 //   reply     68 zeros | string: a `QueueReply` as JSON | [long czxid | (buffer data | Stat) ...]
 //
-// The last part has the czxid and the entries of the claims that an `Outlook` names.
+// The last part has the czxid and the jobs of the claims that an `Outlook` names.
 
 import type { ByteReader } from '../byte-reader.ts'
 import type { Choice, WorkerTerms } from './job-choice.ts'
@@ -47,16 +47,16 @@ export interface Look {
   readonly terms: WorkerTerms
   /** The mark of the claims that the session has just asked for, or null. */
   readonly mark: string | null
-  /** Whether to join the member's line if the session has got no claim, and would get none. */
+  /** Whether to join the member's wait queue if the session has got no claim, and would get none. */
   readonly waits: boolean
 }
 
 export interface Outlook extends Pick<Choice, 'jobs' | 'deferred'> {
-  /** The names of the session's new claims, as far as their entries fit into the reply. */
+  /** The names of the session's new claims, as far as their jobs fit into the reply. */
   readonly held: readonly string[]
-  /** The number of entries. */
+  /** The number of jobs. */
   readonly size: number
-  /** Whether the directory of entries is missing. The look has then joined no line. */
+  /** Whether the directory of jobs is missing. The look has then joined no wait queue. */
   readonly isMissing: boolean
   readonly hasClaimsDirectory: boolean
   readonly hasInvalidLimits: boolean
@@ -65,8 +65,11 @@ export interface Outlook extends Pick<Choice, 'jobs' | 'deferred'> {
 /** `building`: ask again soon. `refused`: the member has no memory for the index, or the answer is too long. List the queue instead. */
 export type QueueReply<Answer> = { readonly answer: Answer } | 'building' | 'refused'
 
-/** A place in a member's line is a child watch of this path, which has no node. Unlike a data watch's, its event reaches no recursive watch. */
-export function linePathOf(entries: string, isRankTime: boolean): string {
+/**
+ * A place in a member's wait queue is a child watch of this path, which has no node. Unlike a data watch's, its event reaches no recursive
+ * watch.
+ */
+export function waitQueuePathOf(entries: string, isRankTime: boolean): string {
   return `${entries}/${isRankTime ? '_tskeeper_line_by_time' : '_tskeeper_line'}`
 }
 

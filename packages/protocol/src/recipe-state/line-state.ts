@@ -56,7 +56,7 @@ const PARTITIONERS = [layouts.PARTITIONER_NAMES, layouts.KAZOO_PARTITIONER_NAMES
 
 /** Whether a child belongs to a wait queue, a semaphore or a queue by its name, so that a search need not look below it. */
 export function isRecipeLeafName(name: string): boolean {
-  const entry = layouts.parseEntryName(name)
+  const entry = layouts.parseJobName(name)
   return (
     UNIQUE_PREFIX.test(entry?.firstName ?? name) && (entry !== null || layouts.parseSequentialName(name, LEAF_KINDS) !== null)
   )
@@ -151,8 +151,8 @@ export class LineStateReader extends RecipeReader {
 
   /**
    * Whether the newest permit node is not granted yet. In Curator, the first waiter creates its permit node before a permit is free. Our
-   * waiters create none, so a permit that is newer than our first waiter and has its session belongs to an earlier request. In that case the
-   * earlier request has since left the wait queue, and the nodes lack Curator's default data.
+   * waiters create none, so a permit that is newer than our first waiter and has its session belongs to an earlier request. In that case
+   * the earlier request has since left the wait queue, and the nodes lack Curator's default data.
    */
   private async isPending(paths: layouts.SemaphorePaths, newest?: layouts.SequentialName, first?: Contender): Promise<boolean> {
     if (newest?.kind !== layouts.LEASE_MARKER || first === undefined) return false

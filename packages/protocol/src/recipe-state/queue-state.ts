@@ -48,7 +48,7 @@ export interface QueueReading {
 export interface JobPageRequest {
   readonly state: 'waiting' | 'delayed' | 'running' | 'failed'
   /** The last job of the previous page, which need not exist any more. */
-  readonly after: layouts.EntryName | null
+  readonly after: layouts.JobName | null
 }
 
 /** Delayed jobs in the order of their due times, or other jobs in the queue's order. */
@@ -125,12 +125,10 @@ export class QueueStateReader extends RecipeReader {
       return null
     // List the claims first, so that a large backlog cannot exhaust the source's listing limit before them.
     const claims = await this.jobsIn(path, CLAIMS_DIRECTORY)
-    const [entries, failed] = [
-      await this.jobsIn(path, ENTRIES_DIRECTORY),
-      await this.jobsIn(path, `${DEAD_LETTER_DIRECTORY}/${ENTRIES_DIRECTORY}`),
-    ]
-    const sampleOf = (directory: string): layouts.EntryName[] =>
-      [layouts.parseEntryName(this.source.anyChild?.(childPath(path, directory)) ?? '')].filter((job) => job !== null)
+    const entries = await this.jobsIn(path, ENTRIES_DIRECTORY)
+    const failed = await this.jobsIn(path, `${DEAD_LETTER_DIRECTORY}/${ENTRIES_DIRECTORY}`)
+    const sampleOf = (directory: string): layouts.JobName[] =>
+      [layouts.parseJobName(this.source.anyChild?.(childPath(path, directory)) ?? '')].filter((job) => job !== null)
     // A parent of queues may have one that is named `failed`. The names of its jobs show that they have not failed.
     const hasFailures = (failed ?? sampleOf(`${DEAD_LETTER_DIRECTORY}/${ENTRIES_DIRECTORY}`)).some(
       (job) => layouts.nameBeforeFailure(job) !== null,
@@ -172,7 +170,7 @@ export class QueueStateReader extends RecipeReader {
   /** The failure of the job at `path`, with the path of its queue. Null if the node is no failed job. */
   async failureAt(path: string): Promise<(JobFailure & { readonly queue: string }) | null> {
     const suffix = `/${layouts.DEAD_LETTER_DIRECTORY}/${layouts.ENTRIES_DIRECTORY}`
-    const entry = parentPath(path).endsWith(suffix) ? layouts.parseEntryName(baseName(path)) : null
+    const entry = parentPath(path).endsWith(suffix) ? layouts.parseJobName(baseName(path)) : null
     // A real queue may be named `failed`. The names of its jobs show that they have not failed.
     if (entry === null || layouts.nameBeforeFailure(entry) === null) return null
     const queue = parentPath(path).slice(0, -suffix.length) || '/'
@@ -199,8 +197,9 @@ export class QueueStateReader extends RecipeReader {
   }
 
   /** Reads two jobs at most: the oldest by the time in its id, and the first due one whose id tells nothing, as after `runNow`. */
-  private async oldestAgeMs(queue: string, entries: readonly layouts.EntryName[], nowMs: number): Promise<number | null> {
-    let [timed, other]: (layouts.EntryName | undefined)[] = []
+  private async oldestAgeMs(queue: string, entries: readonly layouts.JobName[], nowMs: number): Promise<number | null> {
+    let timed: layouts.JobName | undefined
+    let other: layouts.JobName | undefined
     for (const entry of entries) {
       if (entry.idTimeMs > 0 && entry.idTimeMs <= nowMs) timed = timed && timed.idTimeMs <= entry.idTimeMs ? timed : entry
       else if (layouts.dueMs(entry, true) <= nowMs) other = other && other.sequence <= entry.sequence ? other : entry
@@ -225,15 +224,15 @@ export class QueueStateReader extends RecipeReader {
   /** `entries` are the jobs in the requested state. Waiting and delayed jobs come together. */
   private async page(
     queue: string,
-    entries: readonly layouts.EntryName[] | null,
+    entries: readonly layouts.JobName[] | null,
     nowMs: number,
     { state, after }: JobPageRequest,
   ): Promise<JobPage | null> {
     if (entries === null) return null
-    const dueMs = (entry: layouts.EntryName): number => layouts.dueMs(entry, true)
-    const compare = (left: layouts.EntryName, right: layouts.EntryName): number =>
-      (state === 'delayed' ? dueMs(left) - dueMs(right) : 0) || layouts.compareEntries(left, right)
-    const isListed = (entry: layouts.EntryName): boolean =>
+    const dueMs = (entry: layouts.JobName): number => layouts.dueMs(entry, true)
+    const compare = (left: layouts.JobName, right: layouts.JobName): number =>
+      (state === 'delayed' ? dueMs(left) - dueMs(right) : 0) || layouts.compareJobs(left, right)
+    const isListed = (entry: layouts.JobName): boolean =>
       (state === 'running' || state === 'failed' || dueMs(entry) > nowMs === (state === 'delayed')) &&
       (after === null || compare(after, entry) < 0)
     const rest = await this.parsed(entries, (entry) => (isListed(entry) ? entry : null))
@@ -276,7 +275,7 @@ export class QueueStateReader extends RecipeReader {
   }
 
   /** The jobs of a queue that have been running longest. */
-  async runningJobs(queue: string, known?: readonly layouts.EntryName[]): Promise<RunningJob[]> {
+  async runningJobs(queue: string, known?: readonly layouts.JobName[]): Promise<RunningJob[]> {
     const claims = await this.firstJobs(known ?? (await this.jobsIn(queue, layouts.CLAIMS_DIRECTORY)) ?? [], CLAIMS_READ_MAX)
     const jobs = await this.inWindows(claims, async ({ name }) => (await this.claimedJob(queue, name)) ?? [])
     const startOf = (job: RunningJob): number => job.startedAtMs ?? Number.MAX_SAFE_INTEGER
@@ -286,13 +285,13 @@ export class QueueStateReader extends RecipeReader {
     return (await this.inWindows(byAge.slice(0, this.listedMax), ifPresent)).flat()
   }
 
-  private async failures(queue: string, entries: readonly layouts.EntryName[]): Promise<JobFailure[]> {
+  private async failures(queue: string, entries: readonly layouts.JobName[]): Promise<JobFailure[]> {
     const first = await this.firstJobs(entries, this.listedMax)
     return (await this.inWindows(first, async (entry) => (await this.failure(queue, entry)) ?? [])).flat()
   }
 
   /** Null if the job is gone. */
-  private async failure(queue: string, entry: layouts.EntryName): Promise<JobFailure | null> {
+  private async failure(queue: string, entry: layouts.JobName): Promise<JobFailure | null> {
     const failed = childPath(queue, layouts.DEAD_LETTER_DIRECTORY)
     const job = { id: jobIdOf(entry.name), path: `${failed}/${layouts.ENTRIES_DIRECTORY}/${entry.name}` }
     const node = await this.source.node(job.path)
@@ -303,18 +302,18 @@ export class QueueStateReader extends RecipeReader {
     return { ...job, failedAtMs: (reason ?? node).ctimeMs, reason: reason?.text ?? null }
   }
 
-  private async jobsIn(queue: string, directory: string): Promise<layouts.EntryName[] | null> {
+  private async jobsIn(queue: string, directory: string): Promise<layouts.JobName[] | null> {
     const listed = await this.source.list(childPath(queue, directory))
-    return listed && this.parsed(listed, layouts.parseEntryName)
+    return listed && this.parsed(listed, layouts.parseJobName)
   }
 
   /** Returns the first `count` jobs in queue order. Sorts in slices, because one sort of all jobs would stall the server. */
   private async firstJobs(
-    jobs: readonly layouts.EntryName[],
+    jobs: readonly layouts.JobName[],
     count: number,
-    compare = layouts.compareEntries,
-  ): Promise<layouts.EntryName[]> {
-    let first: layouts.EntryName[] = []
+    compare = layouts.compareJobs,
+  ): Promise<layouts.JobName[]> {
+    let first: layouts.JobName[] = []
     for (let start = 0; start < jobs.length; start += SLICE_NAMES) {
       if (start > 0) await this.source.pause()
       first = [...first, ...jobs.slice(start, start + SLICE_NAMES)].sort(compare).slice(0, count)

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { compareEntries, type EntryName, entryPrefix, isRepeatedRetry } from '../../src/layouts/queue.ts'
+import { compareJobs, entryPrefix, isRepeatedRetry, type JobName } from '../../src/layouts/queue.ts'
 import { chooseJobs, type KnownQueue, Risk, riskOf, roomOf, type WorkerTerms } from '../../src/queues/job-choice.ts'
 import { JobIndex } from '../../src/queues/job-index.ts'
 import { encodeRateLog } from '../../src/queues/rate-log.ts'
@@ -11,7 +11,7 @@ const SUSPECT = Risk.interrupted + Risk.suspect
 const RISKS = [Risk.last, Risk.interrupted, SUSPECT, SUSPECT + Risk.last]
 const ANY_JOB = { skipped: [], demoted: [], yielding: [], attemptsMax: 0, deferred: [], accepted: null }
 
-const interruptionsOf = ({ sequence }: EntryName): number => [0, 0, 1, 0, 2][sequence % 5] ?? 0
+const interruptionsOf = ({ sequence }: JobName): number => [0, 0, 1, 0, 2][sequence % 5] ?? 0
 
 /** The index's clock is in the history, and so differs from the worker's. `pending` has changes that only `newer` knows. */
 const situations = histories.chain(({ pool, changes }) => {
@@ -39,8 +39,9 @@ const situations = histories.chain(({ pool, changes }) => {
 type Situation = typeof situations extends fc.Arbitrary<infer Value> ? Value : never
 
 /** The queue as its chooser knows it, and the entries that are really free. */
-function arrange({ changes, pending }: Situation, scanMax = ALL): [KnownQueue, EntryName[]] {
-  const [applied, newer] = [new QueueModel(changes), new QueueModel()]
+function arrange({ changes, pending }: Situation, scanMax = ALL): [KnownQueue, JobName[]] {
+  const applied = new QueueModel(changes)
+  const newer = new QueueModel()
   const known = { index: applied.index, interruptionsOf, scanMax }
   if (pending === null) return [known, applied.free]
   for (const [name, state] of pending) {
@@ -48,12 +49,12 @@ function arrange({ changes, pending }: Situation, scanMax = ALL): [KnownQueue, E
     newer.apply({ kind: state === 'claimed' ? 'claim' : 'release', name })
   }
   const names = new Set(pending.map(([name]) => name))
-  const free = [...applied.free.filter(({ name }) => !names.has(name)), ...newer.free].sort(compareEntries)
+  const free = [...applied.free.filter(({ name }) => !names.has(name)), ...newer.free].sort(compareJobs)
   return [{ ...known, newer: { names, index: newer.index } }, free]
 }
 
-function turnsOf(free: readonly EntryName[], { nowMs, isRankTime, skipped, demoted, yielding }: WorkerTerms): EntryName[] {
-  const priorityOf = ({ rank }: EntryName): number => (isRankTime ? 0 : rank)
+function turnsOf(free: readonly JobName[], { nowMs, isRankTime, skipped, demoted, yielding }: WorkerTerms): JobName[] {
+  const priorityOf = ({ rank }: JobName): number => (isRankTime ? 0 : rank)
   const due = free.filter((entry) => dueAtMs(entry, isRankTime) <= nowMs && !skipped.includes(entry.name))
   const usual = due.filter(({ name }) => !demoted.includes(name))
   const others = usual.filter((entry) => !isRepeatedRetry(entry))
@@ -61,8 +62,8 @@ function turnsOf(free: readonly EntryName[], { nowMs, isRankTime, skipped, demot
     sortedBy(usual.filter(isRepeatedRetry), ({ retryAtMs }) => retryAtMs),
     priorityOf,
   )
-  const turns: EntryName[] = []
-  for (let [other, repeater] = [others[0], repeaters[0]]; other && repeater; [other, repeater] = [others[0], repeaters[0]]) {
+  const turns: JobName[] = []
+  for (let other = others[0], repeater = repeaters[0]; other && repeater; [other, repeater] = [others[0], repeaters[0]]) {
     const yields = priorityOf(other) === priorityOf(repeater) && (yielding === null || yielding.includes(priorityOf(other)))
     turns.push(...(yields || free.indexOf(other) < free.indexOf(repeater) ? others : repeaters).splice(0, 1))
   }
@@ -71,8 +72,11 @@ function turnsOf(free: readonly EntryName[], { nowMs, isRankTime, skipped, demot
 
 test('the choice is that of a naive model, whatever the clocks, the pending changes and the risks', async () => {
   const property = fc.property(situations, (situation) => {
-    const [[known, free], { terms, roomCount }] = [arrange(situation), situation]
-    const [jobs, deferred, places] = [[] as object[], new Set<number>(), [...(terms.accepted ?? [])]]
+    const [known, free] = arrange(situation)
+    const { terms, roomCount } = situation
+    const jobs = [] as object[]
+    const deferred = new Set<number>()
+    const places = [...(terms.accepted ?? [])]
     for (const entry of turnsOf(free, terms)) {
       const risk = riskOf(entry, interruptionsOf(entry), terms.attemptsMax)
       const hasPlace = places.includes(risk) && places.splice(places.indexOf(risk), 1).length > 0
@@ -89,7 +93,8 @@ test('the choice is that of a naive model, whatever the clocks, the pending chan
 
 test('a choice that is short names the time at which the next job is due', async () => {
   const property = fc.property(situations, (situation) => {
-    const [[known, free], { nowMs, isRankTime }] = [arrange(situation), situation.terms]
+    const [known, free] = arrange(situation)
+    const { nowMs, isRankTime } = situation.terms
     const later = free.map((entry) => dueAtMs(entry, isRankTime)).filter((atMs) => atMs > nowMs)
     expect(chooseJobs(known, { count: ALL }, { ...ANY_JOB, count: 64, nowMs, isRankTime }).nextMs).toBe(Math.min(...later))
   })

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { type EntryName, entryPrefix, isDelayed } from '../../src/layouts/queue.ts'
+import { entryPrefix, isDelayed, type JobName } from '../../src/layouts/queue.ts'
 import { JobIndex } from '../../src/queues/job-index.ts'
 import { answerQuery, COPIES_MAX, type JobQueries, type JobState } from '../../src/queues/job-queries.ts'
 import { dueAtMs, histories, IDS, KEYS, namesOf, QueueModel, sortedBy, times } from './queue-model.ts'
@@ -8,12 +8,10 @@ import { dueAtMs, histories, IDS, KEYS, namesOf, QueueModel, sortedBy, times } f
 const ALL = Number.POSITIVE_INFINITY
 const clocks = fc.record({ nowMs: times, isRankTime: fc.boolean() })
 
-function statesOf(model: QueueModel, nowMs: number, isRankTime: boolean): Record<JobState | 'all', EntryName[]> {
-  const atMs = (entry: EntryName): number => dueAtMs(entry, isRankTime)
-  const [waiting, delayed] = [
-    model.free.filter((entry) => atMs(entry) <= nowMs),
-    model.free.filter((entry) => atMs(entry) > nowMs),
-  ]
+function statesOf(model: QueueModel, nowMs: number, isRankTime: boolean): Record<JobState | 'all', JobName[]> {
+  const atMs = (entry: JobName): number => dueAtMs(entry, isRankTime)
+  const waiting = model.free.filter((entry) => atMs(entry) <= nowMs)
+  const delayed = model.free.filter((entry) => atMs(entry) > nowMs)
   return { waiting, delayed: sortedBy(delayed, atMs), running: model.running, all: model.entries }
 }
 
@@ -26,7 +24,7 @@ test("counts follow the caller's clock, and name the first waiting job with and 
     expect(counts).toEqual({ waiting: waiting.length, delayed: delayed.length, running: running.length })
     expect(answerQuery(model.index, { kind: 'size' }, ALL, ALL)).toBe(all.length)
     expect(namesOf(waiting)).toEqual(expect.arrayContaining([...oldest]))
-    const idTimes = (entries: readonly (EntryName | undefined)[]) => entries.map((entry) => entry?.idTimeMs || ALL)
+    const idTimes = (entries: readonly (JobName | undefined)[]) => entries.map((entry) => entry?.idTimeMs || ALL)
     expect(Math.min(...idTimes([...oldest, ...eldest].map((name) => model.index.get(name))))).toBe(Math.min(...idTimes(all)))
     const [plain] = sortedBy(
       waiting.filter(({ retryAtMs }) => retryAtMs === 0),
@@ -53,7 +51,8 @@ test('pages of any size list each job of a state once and in order, although the
     paging,
     ({ pool, changes }, clock, { state, count, scanMax, nameLengthMax, deletes }) => {
       const model = new QueueModel(changes)
-      const [expected, listed] = [namesOf(statesOf(model, clock.nowMs, clock.isRankTime)[state]), [] as string[]]
+      const expected = namesOf(statesOf(model, clock.nowMs, clock.isRankTime)[state])
+      const listed = [] as string[]
       for (let after: string | null = null, pageCount = 0; pageCount === 0 || after !== null; pageCount++) {
         const query = { kind: 'page', ...clock, state, after, count, zxid: null } as const
         const { names, next } = answerQuery(model.index, query, scanMax, nameLengthMax) as JobQueries['page']['answer']
@@ -92,7 +91,8 @@ test('a lookup names a limited number of copies', () => {
 })
 
 test.each(['key', 'last key'] as const)('a lookup by %s gives no name twice, however often it is asked for', (by) => {
-  const [index, key] = [new JobIndex(), KEYS[0] as string]
+  const index = new JobIndex()
+  const key = KEYS[0] as string
   const name = `${key}${entryPrefix(0)}0000000000`
   index.add(name)
   expect(answerQuery(index, { kind: 'find', by, texts: [key, key, key] }, ALL, ALL)).toEqual([[name], [], []])

@@ -1,7 +1,7 @@
 // Random histories of a queue, and a naive model of it: a set of names, which each question filters and sorts anew.
 
 import * as fc from 'fast-check'
-import { compareEntries, type EntryName, entryPrefix, keyPrefix, parseEntryName } from '../../src/layouts/queue.ts'
+import { compareJobs, entryPrefix, type JobName, keyPrefix, parseJobName } from '../../src/layouts/queue.ts'
 import { JobIndex } from '../../src/queues/job-index.ts'
 
 const EPOCH_MS = 1_800_000_000_000
@@ -64,15 +64,15 @@ export class QueueModel {
   }
 
   /** In the queue's order. */
-  get entries(): EntryName[] {
-    return [...this.names].flatMap((name) => parseEntryName(name) ?? []).sort(compareEntries)
+  get entries(): JobName[] {
+    return [...this.names].flatMap((name) => parseJobName(name) ?? []).sort(compareJobs)
   }
 
-  get free(): EntryName[] {
+  get free(): JobName[] {
     return this.entries.filter(({ name }) => !this.claims.has(name))
   }
 
-  get running(): EntryName[] {
+  get running(): JobName[] {
     return this.entries.filter(({ name }) => this.claims.has(name))
   }
 
@@ -104,11 +104,11 @@ export function namesOf(entries: Iterable<{ readonly name: string }>): string[] 
   return Array.from(entries, ({ name }) => name)
 }
 
-export function dueAtMs({ rank, retryAtMs }: EntryName, isRankTime: boolean): number {
+export function dueAtMs({ rank, retryAtMs }: JobName, isRankTime: boolean): number {
   return isRankTime && rank > retryAtMs ? rank : retryAtMs
 }
 
 /** A stable sort, so entries with equal keys keep the queue's order. */
-export function sortedBy(entries: readonly EntryName[], keyOf: (entry: EntryName) => number): EntryName[] {
+export function sortedBy(entries: readonly JobName[], keyOf: (entry: JobName) => number): JobName[] {
   return entries.toSorted((left, right) => keyOf(left) - keyOf(right))
 }

@@ -6,7 +6,8 @@ const WINDOW_MS = 60_000
 /** Claims as much as the log allows, up to `batchMax` every `stepMs`, for twenty windows. Returns the time of each claim. */
 function saturate(rate: number, batchMax: number, stepMs: number): number[] {
   const times: number[] = []
-  let [data, mtimeMs] = [encodeRateLog([], 0), 0]
+  let data = encodeRateLog([], 0)
+  let mtimeMs = 0
   const write = (nowMs: number, countMax: number): void => {
     const recent = claimsInWindow(data, mtimeMs, WINDOW_MS, mtimeMs)
     const count = Math.min(countMax, rate - recent.reduce((sum, record) => sum + record.count, 0))

@@ -5,7 +5,8 @@ import { merged, SortedList } from '../../src/queues/sorted-list.ts'
 test('the list agrees with a sorted set while ranges are added and deleted', async () => {
   const ranges = fc.array(fc.tuple(fc.boolean(), fc.nat(2_000), fc.nat(900), fc.constantFrom(1, -1, 7)), { maxLength: 10 })
   const property = fc.property(ranges, (steps) => {
-    const [list, model] = [new SortedList<number>((left, right) => left - right), new Set<number>()]
+    const list = new SortedList<number>((left, right) => left - right)
+    const model = new Set<number>()
     for (const [adds, start, length, stride] of steps) {
       const items = Array.from({ length }, (_, index) => start + index * stride)
       if (!adds) expect(items.map((item) => list.delete(item))).toEqual(items.map((item) => model.delete(item)))
@@ -15,7 +16,8 @@ test('the list agrees with a sorted set while ranges are added and deleted', asy
       // The lengths at which a run is split, and both ends.
       for (const least of [start, sorted[256] ?? 0, sorted[512] ?? 0, -10_000, 10_000]) {
         const boundary = (item: number): boolean => item >= least
-        const [later, before] = [sorted.filter(boundary), sorted.findLast((item) => item < least)]
+        const later = sorted.filter(boundary)
+        const before = sorted.findLast((item) => item < least)
         expect([list.countFrom(boundary), list.lastBefore(boundary), ...list.from(boundary)]).toEqual([
           later.length,
           before,

@@ -153,7 +153,8 @@ export class ServiceProvider<P> implements AsyncDisposable {
   }
 
   #currentCandidates(): readonly ServiceInstance<P>[] {
-    const [all, nowMs] = [this.instances, this.#zk.runtime.clock.monotonicMs()]
+    const all = this.instances
+    const nowMs = this.#zk.runtime.clock.monotonicMs()
     if (this.#candidates?.all === all && nowMs < this.#candidates.untilMs) return this.#candidates.instances
     const down = new Map([...this.#downUntilMs].filter(([, untilMs]) => untilMs > nowMs))
     const up = down.size === 0 ? all : all.filter(({ id }) => !down.has(id))

@@ -89,7 +89,8 @@ export class LeaderObserver {
     // Aborted when the loop ends, so that the client drops the loop's watches.
     const ended = new AbortController()
     using ending = combineAbortSignals(options.signal ?? ended.signal, ended.signal)
-    const [{ signal }, { waitForPermission = false }] = [ending, options]
+    const { signal } = ending
+    const { waitForPermission = false } = options
     let last: LeaderInfo | null | undefined
     const waitsAfter = (error: unknown): boolean =>
       waitForPermission ? isUnreadable(error) : pausesIterators(error, last !== undefined)

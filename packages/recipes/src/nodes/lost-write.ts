@@ -118,7 +118,8 @@ export async function writeAtMostOnce<T>(
 
 /**
  * Creates a node without restoring one that another client has deleted since a lost reply. Returns true if it created the node, false if
- * the node existed, and the `LostWrite` if the node exists and may be its own. `readsFirst` is for callers that have not just read the node.
+ * the node existed, and the `LostWrite` if the node exists and may be its own. `readsFirst` is for callers that have not just read the
+ * node.
  */
 export async function createAtMostOnce(
   zk: ZooKeeper,

@@ -19,7 +19,10 @@ import { assignedShards, assignShardsByLists, formatShardList, parseShardLists }
 
 /** Options of a member. */
 export interface PartitionerOptions extends AccessOptions {
-  /** The member's id, which must be unique. A UUID by default. `tskeeper locks` shows it with the client's `name`, or only the name if there is no option `id`. */
+  /**
+   * The member's id, which must be unique. A UUID by default. `tskeeper locks` shows it with the client's `name`, or only the name if there
+   * is no option `id`.
+   */
   readonly id?: string
   /**
    * What follows when the work on a shard throws. With `'stop'`, the default, the member gives up all its shards, and `run` rejects.

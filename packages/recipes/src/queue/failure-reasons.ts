@@ -1,32 +1,31 @@
-// Stores why queue entries failed, in nodes `<queue>/failed/reasons/<name before the failure>`. The entry cannot hold the reason: its data
+// Stores why queue jobs failed, in nodes `<queue>/failed/reasons/<name before the failure>`. The job cannot hold the reason: its data
 // belongs to the application, and a child node would keep kazoo from deleting it.
 
 import { decodeText, isZooKeeperError, retries, type Stat, type ZooKeeper } from '@tskeeper/client'
 import { loggerOf } from '@tskeeper/client/internal/warning-logger'
 import * as layouts from '@tskeeper/protocol/layouts'
 import { childPath, listDirectory, readNode } from '../nodes/directory.ts'
-import { type EntryName, entryNameBeforeFailure, parseEntryName } from './entry-name.ts'
 
 /** The last failure of a job. */
 export interface Failure {
-  /** The error as text, cut to 1,000 characters. Null if the consumer gave no reason, or the servers refused to store it. */
+  /** The error as text, cut to 1,000 characters. Null if the worker gave no reason, or the servers refused to store it. */
   readonly reason: string | null
   /** When the job moved to `failed`, in milliseconds since 1970 by the servers' clock. */
   readonly failedAtMs: number
 }
 
-/** On average, orphaned reasons are swept at most once per this many failures, because a sweep lists all failed entries. */
+/** On average, orphaned reasons are swept at most once per this many failures, because a sweep lists all failed jobs. */
 const FAILURES_PER_SWEEP = 16
-/** With more failed entries, the listing is worth its cost only if the orphans outnumber them. */
-const SWEPT_ENTRIES_MAX = 1000
+/** With more failed jobs, the listing is worth its cost only if the orphans outnumber them. */
+const SWEPT_JOBS_MAX = 1000
 
-/** The path of the node that stores an entry's failure reason. Null unless the entry has failed and `queuePath` is a dead-letter queue. */
-export function failureReasonPath(queuePath: string, entry: EntryName): string | null {
-  const name = queuePath.endsWith('/failed') ? entryNameBeforeFailure(entry) : null
+/** The path of the node that stores a job's failure reason. Null unless the job has failed and `queuePath` is a dead-letter queue. */
+export function failureReasonPath(queuePath: string, entry: layouts.JobName): string | null {
+  const name = queuePath.endsWith('/failed') ? layouts.nameBeforeFailure(entry) : null
   return name === null ? null : `${queuePath}/reasons/${name}`
 }
 
-/** Reads the reason and time of a job's failure. `stat` is the Stat of the failed entry. */
+/** Reads the reason and time of a job's failure. `stat` is the Stat of the failed job. */
 export async function readFailure(zk: ZooKeeper, reasonPath: string | null, stat: Stat): Promise<Failure> {
   const node = reasonPath === null ? null : await readNode(zk, reasonPath, null).catch(unlessForbidden)
   return { reason: node === null ? null : decodeText(node.data), failedAtMs: (node?.stat ?? stat).ctime }
@@ -42,18 +41,18 @@ export async function maybeSweepFailureReasons(zk: ZooKeeper, failedPath: string
   if (zk.runtime.random.next() * FAILURES_PER_SWEEP < 1) await sweepFailureReasons(zk, failedPath)
 }
 
-/** Deletes the reasons whose entries are gone, which kazoo leaves behind, if the reasons outnumber the entries. Never rejects. */
+/** Deletes the reasons whose jobs are gone, which kazoo leaves behind, if the reasons outnumber the jobs. Never rejects. */
 export async function sweepFailureReasons(zk: ZooKeeper, failedPath: string): Promise<void> {
   try {
     const count = async (name: string): Promise<number> => (await zk.exists(`${failedPath}/${name}`))?.numChildren ?? 0
     const [reasonCount, entryCount] = await Promise.all([count('reasons'), count(layouts.ENTRIES_DIRECTORY)])
-    if (reasonCount <= (entryCount > SWEPT_ENTRIES_MAX ? 2 * entryCount : entryCount)) return
-    // A reason is created together with its entry. So the entries must be listed second.
+    if (reasonCount <= (entryCount > SWEPT_JOBS_MAX ? 2 * entryCount : entryCount)) return
+    // A reason is created together with its job. So the jobs must be listed second.
     const reasons = await listDirectory(zk, `${failedPath}/reasons`, null)
     const entries = (await listDirectory(zk, `${failedPath}/${layouts.ENTRIES_DIRECTORY}`, null)).flatMap(
-      (name) => parseEntryName(name) ?? [],
+      (name) => layouts.parseJobName(name) ?? [],
     )
-    const needed = new Set(entries.map(entryNameBeforeFailure))
+    const needed = new Set(entries.map(layouts.nameBeforeFailure))
     await Promise.all(
       reasons
         .filter((name) => !needed.has(name))

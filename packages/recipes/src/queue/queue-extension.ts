@@ -8,7 +8,7 @@ import * as queues from '@tskeeper/protocol/queues'
 import { rootClientOf } from '../nodes/directory.ts'
 import { pause } from '../session/cancellation.ts'
 import { exponentialDelayMs, retryAcrossSessions } from '../session/retry.ts'
-import { readBacklog, readListing } from './backlog-cache.ts'
+import { readBacklog, readListing } from './fallback/backlog-cache.ts'
 
 /** After a refusal, the fallback serves a queue this long. */
 const REFUSED_MS = 60_000
@@ -58,7 +58,7 @@ export class QueueExtension {
 
   /** Like `isUsable`, but asks the member if necessary. */
   async probe(signal: AbortSignal | null): Promise<boolean> {
-    // A path without entries shows what the member can do, and does not make it build an index.
+    // A path without jobs shows what the member can do, and does not make it build an index.
     if (this.isUsable === null) await new QueueExtension(this.#zk, this.#claims).read({ kind: 'size' }, signal)
     return this.isUsable === true
   }
@@ -70,7 +70,8 @@ export class QueueExtension {
 
   /** The leader lacks the extension, or a server lacks the memory for it. */
   noteRefusal(): void {
-    const [{ refusedUntilMs }, nowMs] = [this.#support, this.#zk.runtime.clock.monotonicMs()]
+    const { refusedUntilMs } = this.#support
+    const nowMs = this.#zk.runtime.clock.monotonicMs()
     for (const [key, untilMs] of refusedUntilMs) if (untilMs > nowMs || !refusedUntilMs.delete(key)) break
     refusedUntilMs.set(this.#zk.chroot + this.#path, nowMs + REFUSED_MS)
   }

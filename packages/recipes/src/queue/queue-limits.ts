@@ -1,14 +1,15 @@
-// Limits the running jobs and the rate of a queue, for all consumers together. It uses two children of the queue:
+// Limits the running jobs and the rate of a queue, for all workers together. It uses two children of the queue:
 //
-//   _tskeeper_limits      the limits as JSON. It changes rarely, so consumers watch it (see `queue-setting.ts`)
-//   _tskeeper_admissions  the recent claims (see the protocol's `rate-log.ts`). Its version fences every transaction that claims entries
+//   _tskeeper_limits      the limits as JSON. It changes rarely, so workers watch it (see `queue-setting.ts`)
+//   _tskeeper_admissions  the recent claims (see the protocol's `rate-log.ts`). Its version fences every transaction that claims jobs
 //
-// A consumer reads the admissions, then counts the claims, and works out how many more are allowed. It makes those claims in one transaction
-// with a versioned write of the admissions. So the transaction fails if any consumer has claimed since the reads. Otherwise claims can
+// A worker reads the admissions, then counts the claims, and works out how many more are allowed. It makes those claims in one transaction
+// with a versioned write of the admissions. So the transaction fails if any worker has claimed since the reads. Otherwise claims can
 // only have ended meanwhile, and time can only have passed, so the limits still hold when it commits.
 //
-// Our leader does the same for the claims that it makes. Here, the only clock that counts is the admissions' mtime. While the rate is used up, no claim advances it. A consumer then sleeps until it
-// expects room, and rewrites the node without a claim. A wrong guess costs a request or some time, and never exceeds the rate.
+// Our leader does the same for the claims that it makes. Here, the only clock that counts is the admissions' mtime. While the rate is used
+// up, no claim advances it. A worker then sleeps until it expects room, and rewrites the node without a claim. A wrong guess costs a
+// request or some time, and never exceeds the rate.
 
 import {
   type Acl,
@@ -38,7 +39,7 @@ import { refuseParentOfQueues } from './parent-of-queues.ts'
 import { missingQueueError, type SettingWatch, settingAcl, watchSetting } from './queue-setting.ts'
 import { withFreedQuota } from './quota-reserve.ts'
 
-/** The limits of a queue, for all its consumers together. Null means no limit. */
+/** The limits of a queue, for all its workers together. Null means no limit. */
 export interface QueueLimits {
   /** The most jobs that run at a time. */
   readonly runningMax: number | null
@@ -46,9 +47,9 @@ export interface QueueLimits {
   readonly rate: { readonly count: number; readonly windowMs: number } | null
 }
 
-/** The permission to claim entries in one transaction. */
+/** The permission to claim jobs in one transaction. */
 export interface Admission {
-  /** The most entries to claim. May be 0. */
+  /** The most jobs to claim. May be 0. */
   readonly count: number
   /**
    * Gives the operation that the transaction must include. It fails with `BAD_VERSION` or `NO_NODE` if the admission is outdated. Null
@@ -61,7 +62,7 @@ export interface Admission {
   readonly changed: Promise<void>
 }
 
-/** Guesses the servers' time. It spares a consumer that waits for the rate a write that could only tell it to go on waiting. */
+/** Guesses the servers' time. It spares a worker that waits for the rate a write that could only tell it to go on waiting. */
 interface ServerClock {
   serverTimeMs(): Promise<number>
 }
@@ -111,7 +112,7 @@ export class QueueLimiter {
   }
 
   /**
-   * Finds out how many entries may be claimed now. Returns null, usually without a request, if the queue has no limits. `onCounting` is
+   * Finds out how many jobs may be claimed now. Returns null, usually without a request, if the queue has no limits. `onCounting` is
    * called whenever the request that counts the running jobs has been sent, so that the caller can add reads to its round trip.
    */
   async admit(signal: AbortSignal, clock: ServerClock | null, onCounting?: () => void): Promise<Admission | null> {
@@ -174,7 +175,8 @@ export class QueueLimiter {
     signal: AbortSignal,
     onCounting?: () => void,
   ): Promise<Admission | null> {
-    const [zk, { runningMax, rate }] = [this.#zk, limits]
+    const zk = this.#zk
+    const { runningMax, rate } = limits
     // The order matters: the count must include all claims that were made before the admissions got this version.
     const reading = Promise.all([
       zk.getOrNull(this.#admissions, ONCE),
@@ -225,7 +227,7 @@ export class QueueLimiter {
     return { type: 'create', path: this.#admissions, data: queues.encodeRateLog([], 0), acl }
   }
 
-  /** Throws if limits would stop a consumer. `acl` is null if it is hidden; its permissions are visible all the same. */
+  /** Throws if limits would stop a worker. `acl` is null if it is hidden; its permissions are visible all the same. */
   async #checkConsumersMayWrite(acl: readonly Acl[] | null, signal: AbortSignal): Promise<void> {
     const entries = acl ?? (await retryAcrossSessions(this.#zk, signal, () => nearestAcl(this.#zk, this.#queue)))
     const taking = Perm.create | Perm.delete
@@ -257,7 +259,7 @@ export class QueueLimiter {
       if (change.runningMax || change.rate) await refuseParentOfQueues(zk, this.#queue, 'limited', signal)
       const operations = this.#replacement(node, text, mayWrite, acl)
       if (text === null && hasAdmissions) operations.push({ type: 'delete', path: this.#admissions })
-      // Create the admissions at once, because consumers may find no quota left for them. With a hidden ACL, the first consumer
+      // Create the admissions at once, because workers may find no quota left for them. With a hidden ACL, the first worker
       // creates them, because it may have the option `acl`.
       if (text !== null && !hasAdmissions && acl !== null) operations.push(this.#admissionsCreation(acl))
       try {
@@ -284,7 +286,8 @@ export class QueueLimiter {
     mayWrite: boolean,
     acl: readonly Acl[] | null,
   ): TransactionOperation[] {
-    const [path, version] = [this.#limits, node?.stat.version ?? -1]
+    const path = this.#limits
+    const version = node?.stat.version ?? -1
     if (node !== null && text !== null && mayWrite) return [{ type: 'set', path, data: text, version }]
     return [
       ...(node === null ? [] : [{ type: 'delete', path, version } as const]),

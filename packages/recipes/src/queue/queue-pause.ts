@@ -1,4 +1,4 @@
-// Pauses a queue for all consumers. A pause is the node `<queue>/_tskeeper_paused` (see `queue-setting.ts`), or a `TimedPause`.
+// Pauses a queue for all workers. A pause is the node `<queue>/_tskeeper_paused` (see `queue-setting.ts`), or a `TimedPause`.
 
 import { type Acl, isZooKeeperError, READ_ACL, type ZooKeeper } from '@tskeeper/client'
 import { warn } from '@tskeeper/client/internal/warning-logger'
@@ -9,7 +9,7 @@ import { createPersistentAtMostOnce } from '../nodes/persistent.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
-import { settlesWithin } from './client-wait-queue.ts'
+import { settlesWithin } from './fallback/client-wait-queue.ts'
 import { refuseParentOfQueues } from './parent-of-queues.ts'
 import { missingQueueError, type SettingWatch, settingAcl, watchSetting } from './queue-setting.ts'
 import { withFreedQuota } from './quota-reserve.ts'
@@ -59,14 +59,15 @@ export class QueuePause {
     return stat !== null || (await this.#timed.read(signal))
   }
 
-  /** Whether consumers must not claim entries. Usually needs no request. */
+  /** Whether workers must not claim jobs. Usually needs no request. */
   async isInEffect(signal: AbortSignal): Promise<boolean> {
     return (await this.#restMs(this.#watch(), this.#timed.watch(), signal)) > 0
   }
 
   async untilOver(signal: AbortSignal): Promise<void> {
     for (;;) {
-      const [lasting, timed] = [this.#watch(), this.#timed.watch()]
+      const lasting = this.#watch()
+      const timed = this.#timed.watch()
       const restMs = await this.#restMs(lasting, timed, signal)
       if (restMs <= 0) return
       await settlesWithin(this.#zk, restMs, [lasting.ended, timed.ended], signal)
@@ -91,7 +92,8 @@ export class QueuePause {
   }
 
   async #create(changes: WriteOutcomeTracker, signal: AbortSignal): Promise<void> {
-    const [zk, path] = [this.#zk, this.#path]
+    const zk = this.#zk
+    const path = this.#path
     const acl = await settingAcl(zk, this.#queue, this.#acl, signal)
     if (acl !== null)
       return void (await createPersistentAtMostOnce(zk, { path, data: '', acl, changes, readsFirst: true }, signal))

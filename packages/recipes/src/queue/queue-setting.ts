@@ -61,7 +61,7 @@ export function watchSetting<T>(
 
 /**
  * The ACL for a setting's node: the queue's option `acl`, or else the ACL of the queue's node, or of its nearest ancestor if the servers
- * have deleted the empty queue. With an open ACL, any client could hide the setting from consumers, or block its removal with a child.
+ * have deleted the empty queue. With an open ACL, any client could hide the setting from workers, or block its removal with a child.
  *
  * Null if that ACL is hidden. The node then gets `READ_ACL`, and the ACL of the queue's node still decides who may delete it.
  */

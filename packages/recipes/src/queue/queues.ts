@@ -15,16 +15,6 @@ import {
 } from '../argument-rules.ts'
 import { type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 import { coalesceReads } from '../session/coalesce-reads.ts'
-import { RANK_MAX } from './entry-name.ts'
-import {
-  EntryQueue,
-  type Job,
-  type NoCodec,
-  type Placement,
-  type PutOptions,
-  type QueueArguments,
-  type QueueOptions,
-} from './entry-queue.ts'
 import type { CancelOptions, JobSelector } from './inspect/cancel-jobs.ts'
 import {
   allFailures,
@@ -37,14 +27,23 @@ import {
 } from './inspect/job-inspection.ts'
 import { type JobListOptions, type JobState, type ListedJob, listJobs } from './inspect/job-listing.ts'
 import { maintenanceOf } from './inspect/maintenance.ts'
+import {
+  type Job,
+  JobQueue,
+  type NoCodec,
+  type Placement,
+  type PutOptions,
+  type QueueArguments,
+  type QueueOptions,
+} from './job-queue.ts'
 import { PREPARE_PUT } from './put/attached-writes.ts'
-import type { NewQueueEntry } from './put/entry-writer.ts'
+import type { NewJob } from './put/job-writer.ts'
 import type { QueueLimits } from './queue-limits.ts'
 import { QUEUE_OPTION_HINTS } from './take/attempts.ts'
-import { CONSUMER_OPTIONS_RULE, type JobHandler, type ProcessOptions } from './take/consumer.ts'
 import type { TakenEntry } from './take/taken-entry.ts'
+import { type JobHandler, type ProcessOptions, WORKER_OPTIONS_RULE } from './take/worker.ts'
 
-/** Options of `poll` and `size`, which wait for the servers but not for entries. */
+/** Options of `poll` and `size`, which wait for the servers but not for jobs. */
 export type PollOptions = WaitOptions
 
 /** Options of `pause`. */
@@ -53,19 +52,19 @@ export interface PauseOptions extends WaitOptions {
   readonly durationMs?: number
 }
 
-/** The consumer methods that the three queues share. */
+/** The worker methods that the three queues share. */
 export interface TakeSide {
   readonly path: string
   /**
-   * Waits for an entry and takes it: `acknowledge` it when the work is done.
+   * Waits for a job and takes it: `acknowledge` it when the work is done.
    *
    * Cancel the call and await it before you close the client, or its claim may count as an attempt.
-   * As between clients, a simultaneous call may get a later entry while a cancelled one gives the first back.
+   * As between clients, a simultaneous call may get a later job while a cancelled one gives the first back.
    */
   take(options?: WaitOptions): Promise<TakenEntry>
-  /** Takes the first entry, or gives null if none is available now. */
+  /** Takes the first job, or gives null if none is available now. */
   poll(options?: PollOptions): Promise<TakenEntry | null>
-  /** Returns the number of entries, including those being worked on and those that wait for a retry. */
+  /** Returns the number of jobs, including those being worked on and those that wait for a retry. */
   size(options?: PollOptions): Promise<number>
 }
 
@@ -90,7 +89,7 @@ const OPTIONS = rules.options<QueueOptions>(
   { hints: { 'limiter rate rateLimit runningMax': 'call queue.setLimits({ runningMax, rate })' } },
 )
 
-/** Deduplication keys are limited in length, because they are part of the entries' names, which consumers keep in memory. */
+/** Deduplication keys are limited in length, because they are part of the jobs' names, which workers keep in memory. */
 const KEY_LENGTH_MAX = 200
 const KEY = {
   deduplicationKey: rules.rule(
@@ -133,7 +132,7 @@ const LIMITS: Rule = {
 }
 /** A duration may be negative, as `time - Date.now()` is for a time that has passed. */
 const DURATION_MS = rules.numeric(
-  rules.duration(rules.number('a number of milliseconds up to a year, such as 10_000', -RANK_MAX, layouts.WINDOW_MS_MAX)),
+  rules.duration(rules.number('a number of milliseconds up to a year, such as 10_000', -layouts.RANK_MAX, layouts.WINDOW_MS_MAX)),
 )
 const TAKE = waitOptionsRule({}, QUEUE_OPTION_HINTS)
 const TAKE_METHODS = {
@@ -143,7 +142,7 @@ const TAKE_METHODS = {
   take: { rejects: { options: TAKE } },
   poll: { rejects: { options: TAKE } },
   size: WAIT_METHOD_SIGNATURE,
-  process: { rejects: { handler: rules.callback, options: CONSUMER_OPTIONS_RULE } },
+  process: { rejects: { handler: rules.callback, options: WORKER_OPTIONS_RULE } },
   failures: WAIT_METHOD_SIGNATURE,
   allFailures: OPTIONS_ITERATOR_SIGNATURE,
   jobCounts: WAIT_METHOD_SIGNATURE,
@@ -158,7 +157,9 @@ const TAKE_METHODS = {
 const TIME = rules.numeric(rules.number('a Date, or a number of milliseconds since 1970'))
 const DUE: Rule = { check: (value, warn) => TIME.check(Object(value) === value ? Object(value).valueOf() : value, warn) }
 /** A delay may be negative, as `time - Date.now()` is for a time that has passed. */
-const DELAY_MS = rules.numeric(rules.duration(rules.number('a number of milliseconds, such as 600_000', -RANK_MAX, RANK_MAX)))
+const DELAY_MS = rules.numeric(
+  rules.duration(rules.number('a number of milliseconds, such as 600_000', -layouts.RANK_MAX, layouts.RANK_MAX)),
+)
 const PUT_HINTS = {
   ...QUEUE_OPTION_HINTS,
   priority: 'only a PriorityQueue has it',
@@ -184,12 +185,12 @@ const PUT_AT = putOptionsRule({ dueMs: rules.required(DUE) })
 const DUE_SHARE_MIN = 0.1
 
 /** Accesses a queue's private `#entries`. A protected member could collide with a name in an application's subclass. */
-let entriesOf: <T>(queue: Queue<T>) => EntryQueue<T>
+let entriesOf: <T>(queue: Queue<T>) => JobQueue<T>
 
 /** The members that `FifoQueue`, `PriorityQueue` and `DelayQueue` share. The package does not export this class. */
 abstract class Queue<T> implements TakeSide {
   readonly path: string
-  readonly #entries: EntryQueue<T>
+  readonly #entries: JobQueue<T>
 
   static {
     entriesOf = (queue) => queue.#entries
@@ -203,7 +204,7 @@ abstract class Queue<T> implements TakeSide {
   ) {
     const [zk, path] = given
     const [options = {}] = checkRecipeArguments(name, { options: OPTIONS }, given)
-    this.#entries = new EntryQueue(zk, path, options, isRankTime)
+    this.#entries = new JobQueue(zk, path, options, isRankTime)
     this.path = path
   }
 
@@ -212,33 +213,33 @@ abstract class Queue<T> implements TakeSide {
     return maintenanceOf(this.#entries)
   }
 
-  /** The dead-letter queue at `<path>/failed`. It holds the entries that exceeded `attemptsMax` or on which `fail` was called. */
+  /** The dead-letter queue at `<path>/failed`. It holds the jobs that exceeded `attemptsMax` or on which `fail` was called. */
   get failed(): FifoQueue {
     return new FifoQueue(...this.#entries.failed)
   }
 
   /**
-   * Takes entries and calls the handler for each, until the signal is aborted or the client is closed. Then resolves when the
+   * Takes jobs and calls the handler for each, until the signal is aborted or the client is closed. Then resolves when the
    * running jobs have finished.
    *
-   * An entry is acknowledged when the handler returns. If the handler throws or its time is up, the error is logged and the entry
-   * is retried after `backoff`, until `attemptsMax` moves it to `failed`. An entry that the codec cannot decode moves there at
-   * once. If the claim is lost, the entry runs again, even if the handler returns.
+   * A job is acknowledged when the handler returns. If the handler throws or its time is up, the error is logged and the job
+   * is retried after `backoff`, until `attemptsMax` moves it to `failed`. A job that the codec cannot decode moves there at
+   * once. If the claim is lost, the job runs again, even if the handler returns.
    *
    * The call survives lost connections, and expired sessions if the client has `renewSession`. It rejects if the client has no more
-   * sessions, or if the servers refuse to hand out or delete an entry, for example with `NO_AUTH`. No job is lost then.
+   * sessions, or if the servers refuse to hand out or delete a job, for example with `NO_AUTH`. No job is lost then.
    */
   process(handler: JobHandler<Job<T, Uint8Array>>, options?: ProcessOptions): Promise<void> {
     return this.#entries.process(handler, options)
   }
 
   /**
-   * Deletes a job by its id or by the path that `put` returned, also after retries, or all jobs with a key. A job that a consumer has
+   * Deletes a job by its id or by the path that `put` returned, also after retries, or all jobs with a key. A job that a worker has
    * claimed stays, unless `running` is true.
    *
    * True means that the jobs will not start again. False means that one is running, or that none was in the queue: finished and
    * failed jobs are not. After a lost reply, any job that is not in the queue counts as cancelled. The call needs a
-   * consumer's permissions and option `acl`, and free quota for a claim.
+   * worker's permissions and option `acl`, and free quota for a claim.
    */
   cancel(jobs: JobSelector, options?: CancelOptions): Promise<boolean> {
     return this.#entries.cancel(jobs, options)
@@ -298,7 +299,7 @@ abstract class Queue<T> implements TakeSide {
   }
 
   /**
-   * Pauses the queue for all consumers until `resume`, also across restarts: `take` and `process` wait, and `poll` gives null. Jobs that run
+   * Pauses the queue for all workers until `resume`, also across restarts: `take` and `process` wait, and `poll` gives null. Jobs that run
    * or are being claimed finish. `put`, `cancel` and the queue `failed` go on. Does nothing if the queue is paused.
    *
    * With `durationMs`, the pause ends by itself, by the servers' clock. It never shortens a longer one, or ends one without a duration.
@@ -306,7 +307,7 @@ abstract class Queue<T> implements TakeSide {
    *
    * A pause is a node, so it needs the permission `create` on `<path>`, and a timed one also `delete` and `read`. The node gets
    * the option `acl`, or else the ACL of `<path>` or its nearest ancestor. If this client cannot copy that ACL, the node is read-only for
-   * everyone. Our leader pauses consumers that may not read it, too. In the fallback, they notice `resume` within a third of the session
+   * everyone. Our leader pauses workers that may not read it, too. In the fallback, they notice `resume` within a third of the session
    * timeout, and reject with `NO_AUTH` during a timed pause.
    *
    * After a lost reply, it rejects with `mayHaveBeenApplied` if another client may have resumed the queue since.
@@ -332,26 +333,26 @@ abstract class Queue<T> implements TakeSide {
   }
 
   /**
-   * Limits the running jobs or the rate of the queue, for all consumers together and across restarts. A limit that is left out stays as it
-   * is, and null removes it. Consumers wait before they claim a job, so a waiting job uses no slot, time limit or attempt. `poll` gives null
+   * Limits the running jobs or the rate of the queue, for all workers together and across restarts. A limit that is left out stays as it
+   * is, and null removes it. Workers wait before they claim a job, so a waiting job uses no slot, time limit or attempt. `poll` gives null
    * at a limit. Jobs that run or are being claimed finish. Like `pause`, the call refuses to limit a parent of queues.
    *
    * `runningMax` counts claims, so a dead worker's jobs count until its session expires. `rate` counts claims in any window by the servers'
-   * clock, from the moment it is set, so leave headroom below a provider's limit. A step of that clock may add or cost one window. kazoo's workers ignore both limits; their
-   * claims count toward `runningMax` only.
+   * clock, from the moment it is set, so leave headroom below a provider's limit. A step of that clock may add or cost one window. kazoo's
+   * workers ignore both limits; their claims count toward `runningMax` only.
    *
    * If somebody has stored invalid limits by hand, no job starts. This call then rejects with `BAD_ARGUMENTS` if it leaves out a limit that
    * cannot be read.
    *
    * The limits are the node `<path>/_tskeeper_limits`. Its ACL, quota and lost replies are those of `pause`. Setting a limit needs
-   * `read` on `<path>`. The call also needs `create` for the first limits, `delete` to remove the last, and both for any other change. For such a
-   * change, `write` suffices if the node could get the queue's ACL. If it is read-only instead, `setAcl -R` reports it and
-   * changes all other nodes, which is all that consumers need.
+   * `read` on `<path>`. The call also needs `create` for the first limits, `delete` to remove the last, and both for any other change. For
+   * such a change, `write` suffices if the node could get the queue's ACL. If it is read-only instead, `setAcl -R` reports it and changes
+   * all other nodes, which is all that workers need.
    *
-   * Consumers count their claims in `<path>/_tskeeper_admissions`, which gets the queue's ACL. Without `acl.inherit`, the option
-   * `acl` or the permission `admin`, it is as open as the claims, and any client can reset the rate or stall the queue. Consumers reject with
-   * `NO_AUTH` if they may not write it, and in the fallback if they may not read the limits. So the call refuses a limit with `NO_AUTH` if an entry of that ACL has `create` and `delete`, but
-   * not `write`.
+   * Workers count their claims in `<path>/_tskeeper_admissions`, which gets the queue's ACL. Without `acl.inherit`, the option
+   * `acl` or the permission `admin`, it is as open as the claims, and any client can reset the rate or stall the queue. Workers reject with
+   * `NO_AUTH` if they may not write it, and in the fallback if they may not read the limits. So the call refuses a limit with `NO_AUTH` if
+   * an entry of that ACL has `create` and `delete`, but not `write`.
    *
    * ```ts
    * await queue.setLimits({ runningMax: 5, rate: { count: 100, windowMs: 60_000 } })
@@ -390,46 +391,48 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
 /**
  * A first-in, first-out work queue.
  *
- * **Guarantees.** `put` adds an entry exactly once, also when its answer was lost and another client has taken and finished the
- * entry since. Clients take each entry at least once: it disappears only when its consumer acknowledges it, and returns to its
- * old position if the consumer releases it or loses its session first. At any moment at most one living session has it. Clients get
- * the entries in the order in which the servers received them, except that jobs that keep failing take turns with the others (see
- * `TakenEntry.retry`). That holds strictly for a single consumer, and in a queue with limits. Otherwise a later entry can start first.
- * Dead or frozen idle consumers delay an entry by at most 1.2 s and a few round trips. Writes that are attached to an entry
+ * **Guarantees.** `put` adds a job exactly once, also when its answer was lost and another client has taken and finished the
+ * job since. Clients take each job at least once: it disappears only when its worker acknowledges it, and returns to its
+ * old position if the worker releases it or loses its session first. At any moment at most one living session has it. Clients get
+ * the jobs in the order in which the servers received them, except that jobs that keep failing take turns with the others (see
+ * `TakenEntry.retry`). That holds strictly for a single worker, and in a queue with limits. Otherwise a later job can start first.
+ * Dead or frozen idle workers delay a job by at most 1.2 s and a few round trips. Writes that are attached to a job
  * (`TakenEntry.attachPut`) commit exactly once, with its acknowledgement.
  *
- * **Failure modes.** When the session expires before the answer to `put` arrives, and the entry is not there, the client cannot
+ * **Failure modes.** When the session expires before the answer to `put` arrives, and the job is not there, the client cannot
  * know whether another client finished it or it was never added: `put` rejects with `mayHaveBeenApplied` (and `SESSION_EXPIRED`,
- * or how else the session ended). Put it again if the work is idempotent. Work may be done twice in any case, if a consumer loses
+ * or how else the session ended). Put it again if the work is idempotent. Work may be done twice in any case, if a worker loses
  * its session between the work and the acknowledgement. Make the work idempotent, or let the resource that it writes to check
- * `entry.fencingToken`. With several consumers, entries are finished in any order. A paused consumer learns that it lost its
- * entry from `entry.signal`, or when `acknowledge` rejects. A restore of a backup brings finished entries back.
+ * `entry.fencingToken`. With several workers, jobs are finished in any order. A paused worker learns that it lost its
+ * job from `entry.signal`, or when `acknowledge` rejects. A restore of a backup brings finished jobs back.
  *
- * An entry that fails each time blocks a consumer that only releases it. Use `process`, set `attemptsMax`, or call `entry.retry` or
+ * A job that fails each time blocks a worker that only releases it. Use `process`, set `attemptsMax`, or call `entry.retry` or
  * `entry.fail`.
  *
- * **Full queues.** Each claim is a node, so under a hard quota producers leave the last three nodes free, and consumers can drain the
+ * **Full queues.** Each claim is a node, so under a hard quota producers leave the last three nodes free, and workers can drain the
  * queue. The manual's "Edge cases of the guarantees" has the exceptions, and the permissions that producers need for this.
  *
- * **Traffic.** A consumer asks the leader for as many entries as it has free slots, up to 64. Idle consumers only create a missing `entries`: their server
- * wakes as many as there is work for, and they look again three times per session timeout. Servers also answer counts, pages and
- * lookups, so a client's traffic and memory do not grow with the backlog, which is tested up to a million entries.
+ * **Traffic.** A worker asks the leader for as many jobs as it has free slots, up to 64. Idle workers only create a missing `entries`:
+ * their server wakes as many as there is work for, and they look again three times per session timeout. Servers also answer counts, pages
+ * and lookups, so a client's traffic and memory do not grow with the backlog, which is tested up to a million jobs.
  *
- * With Apache's servers, clients use a fallback with the same guarantees. Consumers then claim in turns, about one batch
+ * With Apache's servers, clients use a fallback with the same guarantees. Workers then claim in turns, about one batch
  * in three round trips however many they are, so raise `concurrency`. Each client lists and watches the backlog, unless it only puts
- * without keys. It warns beyond 200,000 entries, and rejects if the listing exceeds `maxReplyBytes`.
+ * without keys. It warns beyond 200,000 jobs, and rejects if the listing exceeds `maxReplyBytes`.
  *
  * **Layout**, below `<path>`:
  *
  * | node | purpose |
  * |---|---|
- * | `entries/_c_<id>-entry-<rank of 15 digits>-<number>` | an entry. The id is a version 7 UUID with the time when it is first due. A key stands before `entry-`, as `key=<key>=`. With a delay and after `retry`, the name starts with `retry-<attempts>-<due time>-` |
+ * | `entries/_c_<id>-entry-<rank of 15 digits>-<number>` | a job. The id is a version 7 UUID with the time when it is first due |
  * | `taken/<same name>` | its claim, ephemeral. It holds a UUID, and the client's `name` after a space |
- * | `receipts/<uuid>` | ephemeral, of a client that has put an entry |
- * | `failed` | another queue, with the reasons of its entries in `failed/reasons` |
+ * | `receipts/<uuid>` | ephemeral, of a client that has put a job |
+ * | `failed` | another queue, with the reasons of its jobs in `failed/reasons` |
  * | `_tskeeper_paused`, `_tskeeper_paused_for` | a pause, and a timed one |
  * | `_tskeeper_limits`, `_tskeeper_admissions` | the limits, and the recent claims |
- * | `waiting/...`, `receipts/...-lock-<number>` | only in the fallback: consumers, and producers with keys, that wait for their turn |
+ * | `waiting/...`, `receipts/...-lock-<number>` | only in the fallback: workers, and producers with keys, that wait for their turn |
+ *
+ * A key stands before `entry-`, as `key=<key>=`. With a delay and after `retry`, the name starts with `retry-<attempts>-<due time>-`.
  *
  * ```ts
  * const queue = new FifoQueue(zk, '/mails')
@@ -452,9 +455,9 @@ export class FifoQueue<T = NoCodec> extends Queue<T> {
   }
 
   /**
-   * Appends an entry and returns its path, or null if the reply was lost and the entry was already consumed. Waits for a
-   * connection if necessary, and rejects if the client has no more sessions. One client's entries are added in call order, even
-   * if the calls are not awaited. A cancelled call (signal, deadline) may still add the entry if its error has
+   * Appends a job and returns its path, or null if the reply was lost and the job was already consumed. Waits for a
+   * connection if necessary, and rejects if the client has no more sessions. One client's jobs are added in call order, even
+   * if the calls are not awaited. A cancelled call (signal, deadline) may still add the job if its error has
    * `mayHaveBeenApplied`.
    *
    * Apache's servers drop the connection at a write above their `jute.maxbuffer`. With them, a job of over 1 KiB is given up after five
@@ -471,9 +474,9 @@ export class FifoQueue<T = NoCodec> extends Queue<T> {
 }
 
 /**
- * A queue that delivers entries by priority, and first in, first out within a priority.
+ * A queue that delivers jobs by priority, and first in, first out within a priority.
  *
- * **Guarantees, failure modes and layout** are those of `FifoQueue`; the rank is the priority. A new entry does not interrupt the
+ * **Guarantees, failure modes and layout** are those of `FifoQueue`; the rank is the priority. A new job does not interrupt the
  * work on others, even if it is more urgent.
  *
  * ```ts
@@ -494,7 +497,7 @@ export class PriorityQueue<T = NoCodec> extends Queue<T> {
     super('PriorityQueue', [zk, path, options[0]])
   }
 
-  /** Adds an entry. The priority is a non-negative integer, and lower numbers are taken first. */
+  /** Adds a job. The priority is a non-negative integer, and lower numbers are taken first. */
   put(data: Job<T, DataInput>, options: PutOptions & { readonly priority: number }): Promise<string | null> {
     return entriesOf(this).put('PriorityQueue.put', data, placeByPriority(this, options), options)
   }
@@ -506,11 +509,11 @@ export class PriorityQueue<T = NoCodec> extends Queue<T> {
 }
 
 /**
- * A queue that delivers entries in the order in which they are due.
+ * A queue that delivers jobs in the order in which they are due.
  *
- * **Guarantees, failure modes and layout** are those of `FifoQueue`; the rank is the time at which the entry is due, in
- * milliseconds since 1970, and entries are taken in the order of these times. The producer computes the due time with its clock,
- * and the consumer compares it with its own, so clock skew makes entries early or late.
+ * **Guarantees, failure modes and layout** are those of `FifoQueue`; the rank is the time at which the job is due, in
+ * milliseconds since 1970, and jobs are taken in the order of these times. The producer computes the due time with its clock,
+ * and the worker compares it with its own, so clock skew makes jobs early or late.
  *
  * ```ts
  * await new DelayQueue(zk, '/reminders').put('call back', { delayMs: 60_000 })
@@ -534,13 +537,16 @@ export class DelayQueue<T = NoCodec> extends Queue<T> {
     super('DelayQueue', [zk, path, options[0]], true)
   }
 
-  /** Adds an entry that is due after `delayMs` milliseconds. */
+  /** Adds a job that is due after `delayMs` milliseconds. */
   put(data: Job<T, DataInput>, options: PutOptions & { readonly delayMs: number }): Promise<string | null> {
     const { delayMs, ...wait } = options
     return this.putAt(data, { ...wait, dueMs: clientOf(this).runtime.clock.nowMs() + delayMs })
   }
 
-  /** Adds an entry that is due at `dueMs`, in milliseconds since 1970, or at once for 0. Refuses a value that can only be a duration, or seconds. */
+  /**
+   * Adds a job that is due at `dueMs`, in milliseconds since 1970, or at once for 0. Refuses a value that can only be a duration, or
+   * seconds.
+   */
   putAt(data: Job<T, DataInput>, options: PutOptions & { readonly dueMs: number }): Promise<string | null> {
     return entriesOf(this).put('DelayQueue.put', data, placeByTime(this, options), options)
   }
@@ -555,7 +561,7 @@ export class DelayQueue<T = NoCodec> extends Queue<T> {
 
 interface PreparedPut {
   readonly zk: ZooKeeper
-  readonly entry: NewQueueEntry
+  readonly entry: NewJob
 }
 
 function preparePut<T>(
@@ -587,6 +593,6 @@ function placeByTime<T>(queue: Queue<T>, { dueMs }: { readonly dueMs: number }):
 }
 
 function checkRank(rank: number, what: string): number {
-  if (Number.isSafeInteger(rank) && rank >= 0 && rank <= RANK_MAX) return rank
-  throw new ZooKeeperError('BAD_ARGUMENTS', `${what} must be a whole number from 0 to ${RANK_MAX}, and is ${rank}`)
+  if (Number.isSafeInteger(rank) && rank >= 0 && rank <= layouts.RANK_MAX) return rank
+  throw new ZooKeeperError('BAD_ARGUMENTS', `${what} must be a whole number from 0 to ${layouts.RANK_MAX}, and is ${rank}`)
 }

@@ -1,10 +1,10 @@
-// Lets consumers drain a queue at a hard count quota. A claim is a node, so consumers need free quota before they can free any.
+// Lets workers drain a queue at a hard count quota. A claim is a node, so workers need free quota before they can free any.
 //
-// Producers read the quota and leave a few nodes unused, as a reserve for the consumers of all queues under that quota. Producers that race
-// can use up this reserve. But each producer also has a receipt node, which consumers delete as a last resort.
+// Producers read the quota and leave a few nodes unused, as a reserve for the workers of all queues under that quota. Producers that race
+// can use up this reserve. But each producer also has a receipt node, which workers delete as a last resort.
 //
 // Servers compare each part of a transaction with the usage before that transaction. So a transaction needs one free node, whatever
-// it creates and deletes, and a batch of entries can exceed the quota.
+// it creates and deletes, and a batch of jobs can exceed the quota.
 
 import { type Acl, isZooKeeperError, makeUuid, Perm, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
@@ -14,24 +14,24 @@ import { deleteGuaranteed } from '../nodes/protected-create.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { backOffUntilConnected, isQuotaOrMemoryError, retryAcrossSessions } from '../session/retry.ts'
 
-/** The number of nodes that producers leave free: one each for the claims directory, a claim, and the copy of a moved entry. */
+/** The number of nodes that producers leave free: one each for the claims directory, a claim, and the copy of a moved job. */
 const RESERVE = 3
-/** With this many free nodes, storing an entry or a failure reason leaves the reserve intact, even if it needs new directories. */
+/** With this many free nodes, storing a job or a failure reason leaves the reserve intact, even if it needs new directories. */
 const AMPLE_CAPACITY = RESERVE + 5
 /** With fewer free nodes than this above the ample ones, other clients' writes may use them up at any time. */
 const QUOTA_MARGIN = 256
 /** How often a busy client checks that a queue still has no quota. */
 export const QUOTA_RECHECK_MS = 1_000
-/** The number of nodes that `isEnforced` creates: enough to stay above a nearly full quota while consumers delete entries. */
+/** The number of nodes that `isEnforced` creates: enough to stay above a nearly full quota while workers delete jobs. */
 const PROBE_NODES = 32
-/** The most sibling queues in which a consumer looks for claims. */
+/** The most sibling queues in which a worker looks for claims. */
 const SIBLINGS_MAX = 256
 
 /** At a count quota, claims come and go in the last free nodes. So `withFreedQuota` makes this many tries, for about a second. */
 const REFUSALS_MAX = 7
 /** After this many refusals, it no longer expects running jobs to free the quota. */
 const IMPATIENT_FROM = 3
-/** `take` rejects after this many consecutive quota or memory errors during which no other consumer had claimed an entry. */
+/** `take` rejects after this many consecutive quota or memory errors during which no other worker had claimed a job. */
 const STANDSTILLS_MAX = 3
 
 const enforcesQuotas = new WeakMap<ZooKeeper, boolean>()
@@ -45,7 +45,7 @@ export async function remainingNodeQuota(zk: ZooKeeper, path: string): Promise<n
         .catch(() => null)
 }
 
-/** Whether new nodes would use up the consumers' reserve. False if the quota is exhausted, which is left to the servers to enforce. */
+/** Whether new nodes would use up the workers' reserve. False if the quota is exhausted, which is left to the servers to enforce. */
 export function isQuotaNearlyFull(capacity: number | null): boolean {
   return capacity !== null && capacity > 0 && capacity < AMPLE_CAPACITY
 }
@@ -161,7 +161,7 @@ async function isEnforced(zk: ZooKeeper, receipts: string, acl: readonly Acl[]):
     await paths.reduce((all, path) => all.delete(path), attempt()).commit(once)
     enforcesQuotas.set(rootClientOf(zk), false)
   } catch (error) {
-    // NO_NODE also proves enforcement: a consumer hit the quota and deleted the probe nodes.
+    // NO_NODE also proves enforcement: a worker hit the quota and deleted the probe nodes.
     if (isZooKeeperError(error, 'QUOTA_EXCEEDED') || isZooKeeperError(error, 'NO_NODE'))
       enforcesQuotas.set(rootClientOf(zk), true)
     if (isZooKeeperError(error, 'NO_AUTH')) return false
@@ -189,7 +189,7 @@ async function claimsSharingQuota(zk: ZooKeeper, queue: string): Promise<{ exist
   return { exist: used.some(({ numChildren }) => numChildren > 0), zxids: used.map(({ pzxid }) => pzxid).join() }
 }
 
-/** Tells a consumer whose claims are refused when to give up: if no other consumer holds, creates or deletes a claim for several tries. */
+/** Tells a worker whose claims are refused when to give up: if no other worker holds, creates or deletes a claim for several tries. */
 export class QuotaStandstill {
   readonly #zk: ZooKeeper
   readonly #queue: string
@@ -264,7 +264,7 @@ async function makeRoom(zk: ZooKeeper, queue: string, writer: Writer, refusal: u
     await unlessAborted(writer.signal, reclaimQuota(zk, queue, refusals < IMPATIENT_FROM ? 0 : Number.POSITIVE_INFINITY))
     return true
   }
-  // At first, another consumer may be freeing quota for its own claim.
+  // At first, another worker may be freeing quota for its own claim.
   if (writer.ownClaims === 0) return refusals < IMPATIENT_FROM || (await reclaimQuota(zk, queue, 0))
   // A job that cannot move does not stop the queue. So it costs the producers their receipts only once, and only if nodes are short.
   return refusals === 1 && isQuota && (await mayBeAtCountQuota(zk, queue)) && (await reclaimQuota(zk, queue, 1))

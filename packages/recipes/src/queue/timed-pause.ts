@@ -1,5 +1,6 @@
 // A pause that ends by itself. Its node holds a duration, which counts from the node's ctime. So the servers' clock decides, and no
-// client need be alive at its end. It is not the node of an operator's pause, which it must never end, and which older releases obey for good.
+// client need be alive at its end. It is not the node of an operator's pause, which it must never end, and which older releases obey for
+// good.
 //
 // Workers may lack the permission `write`, so a pause is extended by deleting its node and creating it again.
 
@@ -44,7 +45,8 @@ export class TimedPause {
 
   /** Makes the pause last for at least `durationMs` from now. */
   async extend(durationMs: number, changes: WriteOutcomeTracker, signal: AbortSignal): Promise<void> {
-    const [zk, path] = [this.#zk, this.path]
+    const zk = this.#zk
+    const path = this.path
     const acl = await settingAcl(zk, this.#queue, this.#acl, signal)
     const extension = new QueueExtension(zk, this.#queue)
     let checksIdentity = await extension.probe(signal)

@@ -92,8 +92,8 @@ const RUN = checks.endlessOptions({ signal: checks.signal }, { timeoutMs: "pass 
  *
  * **Failure modes.** A handler that ignores its signal, or was paused, may overlap with its successor: use `fencingToken`. With
  * `'make-up'`, a period runs again if the lock is lost before the record is written, so make the work idempotent. A handler that
- * never returns keeps the lock, unless you set `timeoutMs`. A clock that is far ahead runs periods early, and the others then wait for the period after the
- * record and log an error. To start afresh, stop all instances and delete the record.
+ * never returns keeps the lock, unless you set `timeoutMs`. A clock that is far ahead runs periods early, and the others then wait for the
+ * period after the record and log an error. To start afresh, stop all instances and delete the record.
  *
  * **Layout**: `<path>/lock/...`, a `Lock`; `<path>/record`, persistent, JSON `{"timeMs","nextMs"}`.
  *
@@ -292,7 +292,8 @@ export class ScheduledJob {
 
   /** Samples the schedule for the earliest and latest jittered time of `drawnMs`'s period. Stops once they enclose `wantedMs`. */
   #range(afterMs: number, drawnMs: number, wantedMs: number | null): [number, number] {
-    let [firstMs, lastMs] = [drawnMs, drawnMs]
+    let firstMs = drawnMs
+    let lastMs = drawnMs
     for (let count = 1; count < DRAWS_MAX && (wantedMs === null || wantedMs < firstMs || wantedMs > lastMs); count++) {
       const timeMs = this.#peek(afterMs) ?? drawnMs
       ;[firstMs, lastMs] = [Math.min(firstMs, timeMs), Math.max(lastMs, timeMs)]
@@ -309,7 +310,8 @@ export class ScheduledJob {
     const distanceMs = Math.max(firstMs - timeMs, timeMs - lastMs)
     if (distanceMs <= 0) return true
     if (distanceMs > lastMs - firstMs) return false
-    const [fromMs, toMs] = [Math.min(timeMs, firstMs), Math.max(timeMs, lastMs)]
+    const fromMs = Math.min(timeMs, firstMs)
+    const toMs = Math.max(timeMs, lastMs)
     const followingMs = this.#peek(fromMs)
     return followingMs === null || this.#range(fromMs, followingMs, toMs)[0] > toMs
   }

@@ -127,8 +127,8 @@ const UPDATE = waitOptionsRule({}, { version: 'update applies to any version: us
  * Under contention the client repeats an update on newer values; updates through the same
  * object run one at a time. Versions are 32-bit integers that wrap around.
  *
- * **Layout**: the encoded value as data of `<path>`, persistent; `<path>/_u_<uuid>`, ephemeral, is the marker of an object that has written.
- * If `<path>` is a container, it gets the persistent child `_tskeeper_pin`, because servers would delete it with its last child.
+ * **Layout**: the encoded value as data of `<path>`, persistent; `<path>/_u_<uuid>`, ephemeral, is the marker of an object that has
+ * written. If `<path>` is a container, it gets the persistent child `_tskeeper_pin`, because servers would delete it with its last child.
  *
  * ```ts
  * const limits = new AtomicValue(zk, '/limits', { codec: jsonCodec(asLimits), initial: { perSecond: 10 } })

@@ -92,7 +92,8 @@ export async function createContender(
 
 /**
  * Joins the end of the wait queue, and lists it in the same round trip. The listing sets a watch, which also reports the deletion of the
- * new node, so a free lock that is held briefly needs no further request. A caller that stops waiting passes the promise to `deleteContenderLater`.
+ * new node, so a free lock that is held briefly needs no further request. A caller that stops waiting passes the promise to
+ * `deleteContenderLater`.
  */
 export async function joinWaitQueue(zk: ZooKeeper, options: WaitQueueOptions): Promise<ContenderNode> {
   const { directory } = options
@@ -322,7 +323,8 @@ export function summarizeWaitQueue({ directory, kinds }: WaitQueueOptions, names
   const waitQueue = names.flatMap((name) => parseSequentialName(name, kinds) ?? [])
   const first = (part: readonly SequentialName[]): SequentialName | undefined =>
     part.reduce((best, entry) => (best && compareSequence(best.sequence, entry.sequence) <= 0 ? best : entry), part[0])
-  const [head, writer] = [first(waitQueue), first(waitQueue.filter(({ kind }) => !layouts.isReader(kind)))]
+  const head = first(waitQueue)
+  const writer = first(waitQueue.filter(({ kind }) => !layouts.isReader(kind)))
   if (head === undefined) return null
   const behind = writer === undefined ? [] : waitQueue.filter(({ sequence }) => compareSequence(sequence, writer.sequence) >= 0)
   return { head: childPath(directory, head.name), waiterCount: behind.length - (writer === head ? 1 : 0) }

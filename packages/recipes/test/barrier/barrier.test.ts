@@ -13,7 +13,8 @@ async function members(zk: ZooKeeper): Promise<string[]> {
 
 test('wait returns at once at an open barrier, and blocks at a closed one until it is opened', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const barrier = new Barrier(zk, PATH)
   await barrier.wait()
   await barrier.shut('for maintenance')
@@ -30,7 +31,9 @@ test('wait returns at once at an open barrier, and blocks at a closed one until 
 
 test('waiting at a barrier continues after a lost connection and in the next session', async () => {
   await using world = await World.start()
-  const [zk, cut, expired] = [await world.client(), await world.proxied(), await world.client({ renewSession: true })]
+  const zk = await world.client()
+  const cut = await world.proxied()
+  const expired = await world.client({ renewSession: true })
   const barrier = new Barrier(zk, PATH)
   await barrier.shut()
   const waiting = [new Barrier(cut, PATH).wait(), new Barrier(expired, PATH).wait()]
@@ -76,7 +79,8 @@ test('no participant enters before all have arrived, and a cancelled one deletes
 
 test('a participant that dies during a round does not block the others from leaving', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const enter = (client: ZooKeeper): Promise<BarrierRound> => new DoubleBarrier(client, PATH, { participants: 2 }).enter()
   const [round] = await Promise.all([enter(zk), enter(other)])
   const leaving = round.leave()
@@ -105,7 +109,9 @@ test.each(['!lowest', '~highest'])('a latecomer named %s neither blocks a round 
 
 test('nodes left by a dead round do not start the next round', async () => {
   await using world = await World.start()
-  const [zk, other, observer] = [await world.client(), await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
+  const observer = await world.client()
   const barrierOf = (client: ZooKeeper): DoubleBarrier => new DoubleBarrier(client, PATH, { participants: 2 })
   await Promise.all([barrierOf(zk).enter(), barrierOf(other).enter()])
   await zk.close()
@@ -119,7 +125,8 @@ test('nodes left by a dead round do not start the next round', async () => {
 
 test('a participant whose session expires while it waits is counted again in the next one', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client({ renewSession: true })]
+  const zk = await world.client()
+  const other = await world.client({ renewSession: true })
   const early = new DoubleBarrier(other, PATH, { participants: 2 }).enter()
   await until(async () => (await members(zk)).length === 1)
   await world.expire(other)
@@ -133,7 +140,8 @@ test.each([
   ['delete', Opcode.delete],
 ])('a lost answer to %s does not disturb a double barrier', async (_name, opcode) => {
   await using world = await World.start()
-  const [zk, other] = [await world.proxied(), await world.client()]
+  const zk = await world.proxied()
+  const other = await world.client()
   // Create the directory first, so that the proxy does not drop the reply to the directory's create instead.
   await other.create(PATH, '', { withParents: true })
   void world.proxy.loseReplyTo(opcode)
@@ -146,7 +154,8 @@ test.each([
 
 test('a participant that has cancelled is not counted by the next one to arrive', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const stop = new AbortController()
   const entering = new DoubleBarrier(zk, PATH, { participants: 2 }).enter({ signal: stop.signal })
   await until(async () => (await members(other)).length === 1)
@@ -169,7 +178,9 @@ test('a cancelled enter rejects even if the server does not answer the deletion'
 
 test('the last participant to leave a round is not counted for the next one', async () => {
   await using world = await World.start()
-  const [zk, dying, next] = [await world.proxied(), await world.client(), await world.client()]
+  const zk = await world.proxied()
+  const dying = await world.client()
+  const next = await world.client()
   const barrierOf = (client: ZooKeeper): DoubleBarrier => new DoubleBarrier(client, PATH, { participants: 2 })
   const [round] = await Promise.all([barrierOf(zk).enter(), barrierOf(dying).enter()])
   await dying.close()
@@ -187,7 +198,8 @@ test('the last participant to leave a round is not counted for the next one', as
 
 test('a participant that enters again does not count the node of its cancelled call', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.proxied(SLOW_RETRIES), await world.client()]
+  const zk = await world.proxied(SLOW_RETRIES)
+  const other = await world.client()
   const barrierOf = (client: ZooKeeper): DoubleBarrier => new DoubleBarrier(client, PATH, { participants: 2 })
   const stop = new AbortController()
   const cancelled = barrierOf(zk).enter({ signal: stop.signal })
@@ -207,7 +219,8 @@ test("the client's retry policy does not shut a gate after the call was cancelle
   await using world = await World.start()
   const policy = manualRetries()
   const zk = await world.proxied(policy.options)
-  const [barrier, stop] = [new Barrier(zk, '/gate'), new AbortController()]
+  const barrier = new Barrier(zk, '/gate')
+  const stop = new AbortController()
   const lost = world.proxy.loseRequest(Opcode.create2)
   const shutting = barrier.shut('', { signal: stop.signal })
   await lost

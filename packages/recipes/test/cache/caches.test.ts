@@ -6,7 +6,8 @@ import { until, World } from '../support/test-world.ts'
 
 test('a node cache has the newest value, and null while there is no node', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   await using cache = new NodeCache(zk, '/node')
   expect((await cache.ready()).value).toBeNull()
   await other.create('/node', 'a')
@@ -19,7 +20,8 @@ test('a node cache has the newest value, and null while there is no node', async
 
 test('a cache catches up after a lost connection and in the next session', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.proxied({ renewSession: true }), await world.client()]
+  const zk = await world.proxied({ renewSession: true })
+  const other = await world.client()
   await other.create('/node', '1')
   await using cache = new NodeCache(zk, '/node')
   await cache.ready()
@@ -51,7 +53,8 @@ test('after the session has ended, a cache keeps its last value and reports the 
 
 test('a children cache tracks names and data, and ignores deeper nodes', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   await using cache = new ChildrenCache(zk, '/top')
   expect((await cache.ready()).children.size).toBe(0)
   await other.create('/top/a/deep', 'd', { withParents: true })
@@ -77,7 +80,8 @@ test('a view of the children never changes after it is returned', async () => {
 
 test('a tree cache has every node below, and says which ones have changed', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   await other.create('/top/a/b', '1', { withParents: true })
   await using cache = new TreeCache(zk, '/top')
   await cache.ready()

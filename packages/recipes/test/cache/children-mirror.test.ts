@@ -30,8 +30,11 @@ test('each view shows its own moment, however late it is read', async () => {
     const path = await zk.create(`/services/${service}`, '', { withParents: true })
     await using cache = new ChildrenCache(zk, path)
     await using provider = new ServiceRegistry(zk, '/services').provider(service, { payload: () => null })
-    const [views, groups] = [cache.changes()[Symbol.asyncIterator](), new Group(zk, path).changes()]
-    const [model, members, checks] = [new Map<string, string>(), new Set<string>(), [] as (() => void)[]]
+    const views = cache.changes()[Symbol.asyncIterator]()
+    const groups = new Group(zk, path).changes()
+    const model = new Map<string, string>()
+    const members = new Set<string>()
+    const checks = [] as (() => void)[]
     await Promise.all([next(views), next(groups)])
     for (const [index, step] of steps.entries()) {
       const marker = `step-${index}`
@@ -39,7 +42,8 @@ test('each view shows its own moment, however late it is read', async () => {
       const operations = writes.map(({ name, id, port, isDeleted }): TransactionOperation => {
         const data = JSON.stringify({ name, id: String(id), address: marker, port, enabled: port > 0 })
         if (isDeleted && model.delete(name)) return { type: 'delete', path: `${path}/${name}` }
-        const [isNew, node] = [!model.has(name), { path: `${path}/${name}`, data }]
+        const isNew = !model.has(name)
+        const node = { path: `${path}/${name}`, data }
         model.set(name, data)
         return isNew ? { type: 'create', ...node } : { type: 'set', ...node }
       })
@@ -52,7 +56,8 @@ test('each view shows its own moment, however late it is read', async () => {
         for (const id of joined) expect(members.size).toBeLessThan(members.add(id).size)
       }
       expect(members).toEqual(new Set(model.keys()))
-      const [expected, latest] = [new Map(model), await cache.ready()]
+      const expected = new Map(model)
+      const latest = await cache.ready()
       checks.push(() =>
         expect(new Map([...latest.children].map(([name, { data }]) => [name, decodeText(data)]))).toEqual(expected),
       )

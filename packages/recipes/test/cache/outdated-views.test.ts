@@ -19,7 +19,8 @@ async function readerIn(world: World, renewSession = false) {
 
 test('every view reports a withdrawn permission, recovers, and reports the end of its session', async () => {
   await using world = await World.start()
-  const [{ zk, error }, owner] = [await readerIn(world), await world.client()]
+  const { zk, error } = await readerIn(world)
+  const owner = await world.client()
   await owner.create('/top', 'old')
   const tree = new recipes.TreeCache(zk, '/top')
   const subscription = new recipes.Configuration(zk, '/top', recipes.textCodec).subscribe()
@@ -49,7 +50,8 @@ test('every view reports a withdrawn permission, recovers, and reports the end o
 
 test('a cache notices deletions that an ACL has hidden, also in its next session', async () => {
   await using world = await World.start()
-  const [{ zk }, owner] = [await readerIn(world, true), await world.client()]
+  const { zk } = await readerIn(world, true)
+  const owner = await world.client()
   await using cache = new recipes.ChildrenCache(zk, '/top')
   await cache.ready()
   await world.expire(zk)
@@ -107,7 +109,8 @@ test('a cache probes an unreadable child, and reads the tree again only once the
   const { zk } = await readerIn(world)
   await zk.create('/top')
   await zk.create('/top/child', '', { acl: UNREADABLE })
-  const [observeTree, exists] = [vi.spyOn(zk, 'observeTree'), vi.spyOn(zk, 'exists')]
+  const observeTree = vi.spyOn(zk, 'observeTree')
+  const exists = vi.spyOn(zk, 'exists')
   await using cache = new recipes.ChildrenCache(zk, '/top')
   await until(() => exists.mock.calls.length > 3)
   expect([cache.children.size, observeTree.mock.calls.length]).toEqual([0, 1])
@@ -129,7 +132,8 @@ test('a cache keeps its value and reports a withdrawn permission if exists needs
 
 test('with waitForPermission, every iterator outlasts a missing permission, but not its session', async () => {
   await using world = await World.start()
-  const [{ zk, error }, owner] = [await readerIn(world), await world.client()]
+  const { zk, error } = await readerIn(world)
+  const owner = await world.client()
   await owner.create('/top', '', { acl: UNREADABLE })
   const options = { waitForPermission: true }
   const { NodeCache, ChildrenCache, TreeCache, ProgressBoard, Group, LeaderObserver } = recipes
@@ -163,7 +167,8 @@ test('an iterator that waits for its permission ends with its signal or its view
   await using world = await World.start()
   const { zk, error } = await readerIn(world)
   await zk.create('/top', '', { acl: UNREADABLE })
-  const [cache, stop] = [new recipes.NodeCache(zk, '/top'), new AbortController()]
+  const cache = new recipes.NodeCache(zk, '/top')
+  const stop = new AbortController()
   const options = { waitForPermission: true, signal: stop.signal }
   const waits = [
     cache.changes({ waitForPermission: true })[Symbol.asyncIterator]().next(),

@@ -43,7 +43,8 @@ test.concurrent.for(Object.entries(VIEWS))(
   '%s reports an oversized value once, and catches up',
   async ([, start], { expect }) => {
     await using world = await World.start()
-    const [{ zk, error, losses }, owner] = [await readerIn(world), await world.client()]
+    const { zk, error, losses } = await readerIn(world)
+    const owner = await world.client()
     await owner.create(NODE, 'old', { withParents: true })
     const [iterable, view] = start(zk)
     const iterator = iterable[Symbol.asyncIterator]()
@@ -63,7 +64,8 @@ test.concurrent.for(Object.entries(VIEWS))(
 
 test('a cache that starts at an oversized value rejects, and catches up', async () => {
   await using world = await World.start()
-  const [{ zk }, owner] = [await readerIn(world), await world.client()]
+  const { zk } = await readerIn(world)
+  const owner = await world.client()
   await owner.create('/top', LARGE)
   await using cache = new recipes.NodeCache(zk, '/top')
   await expect(cache.ready()).rejects.toMatchObject(TOO_LARGE)
@@ -74,7 +76,8 @@ test('a cache that starts at an oversized value rejects, and catches up', async 
 
 test('a paused observer ends with its client', async () => {
   await using world = await World.start()
-  const [{ zk, error }, owner] = [await readerIn(world), await world.client()]
+  const { zk, error } = await readerIn(world)
+  const owner = await world.client()
   const iterator = zk.observe('/top')[Symbol.asyncIterator]()
   await iterator.next()
   const next = iterator.next()
@@ -91,7 +94,9 @@ test.each<(zk: ZooKeeper) => Promise<recipes.Lease>>([
   (zk) => new recipes.LeaderLatch(zk, '/top').whenLeading(),
 ])('a lease with an oversized node lasts until that is deleted, and its successor waits: %s', async (acquire) => {
   await using world = await World.start()
-  const [holder, waiter, owner] = [await readerIn(world), await readerIn(world), await world.client()]
+  const holder = await readerIn(world)
+  const waiter = await readerIn(world)
+  const owner = await world.client()
   const lease = await acquire(holder.zk)
   await owner.set(lease.path, LARGE)
   await until(() => holder.losses.count > 0)
@@ -121,7 +126,8 @@ test('a barrier with oversized data blocks until it is opened', async () => {
 
 test("a maintained node undoes another client's oversized write, and keeps its own", async () => {
   await using world = await World.start()
-  const [{ zk }, owner] = [await readerIn(world), await world.client()]
+  const { zk } = await readerIn(world)
+  const owner = await world.client()
   await using node = await new recipes.Group(zk, '/top').join('me', 'mine')
   const { czxid } = await owner.set(node.path, LARGE)
   await until(async () => (await owner.get(node.path)).text() === 'mine')

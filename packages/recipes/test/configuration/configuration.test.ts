@@ -18,7 +18,8 @@ const codec = jsonCodec<Limits>((value) => {
 
 test('a published value reaches readers and subscribers, and a versioned publish does not overwrite a newer value', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const configuration = new Configuration(zk, PATH, codec)
   expect(await configuration.read()).toBeNull()
   await using subscription = new Configuration(other, PATH, codec).subscribe()
@@ -99,7 +100,8 @@ test('waiting for a good value ends with its deadline, and with the subscription
 
 test("publishing with a version does not repeat its write on a successor's node", async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.proxied(), await world.client()]
+  const zk = await world.proxied()
+  const other = await world.client()
   await zk.create('/replaced', 'old')
   const lost = world.proxy.loseReplyTo(Opcode.setData)
   const publishing = new Configuration(zk, '/replaced', textCodec).publish('mine', { version: 0 })
@@ -121,7 +123,8 @@ test('a new client repeats a lost request to publish with a version', async () =
 
 test.each([false, true])('the read before a publish identifies its node (retryWrites: %s)', async (retryWrites) => {
   await using world = await World.start()
-  const [zk, other] = [await world.proxied({ retryWrites }), await world.client()]
+  const zk = await world.proxied({ retryWrites })
+  const other = await world.client()
   const configuration = new Configuration(zk, '/read', textCodec)
   await configuration.publish('old')
   await configuration.read()

@@ -12,7 +12,8 @@ async function registerAll(zk: ZooKeeper, ids: readonly string[]): Promise<void>
 
 test("an instance is stored in Curator's JSON format, and found with its payload", async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const registry = new ServiceRegistry(zk, '/services')
   const mine = await registry.register('billing', { address: '10.0.0.7', port: 8080, payload: { zone: 'b' }, id: 'i1' })
   expect(decodeJson((await zk.get('/services/billing/i1')).data)).toMatchObject({
@@ -38,7 +39,8 @@ test("an instance is stored in Curator's JSON format, and found with its payload
 
 test('calls are spread over the instances, also when some leave or join', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   await registerAll(zk, ['a', 'b'])
   const extra = await new ServiceRegistry(other, '/services').register('billing', {
     address: 'h',

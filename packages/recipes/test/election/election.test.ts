@@ -116,9 +116,11 @@ test('a selector leads again after a lost term, and stops if lead throws for ano
 
 test('aborting a selector cancels its wait, but lets a running term finish', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const controller = new AbortController()
-  const [begun, mayEnd] = [makeLatch(), makeLatch()]
+  const begun = makeLatch()
+  const mayEnd = makeLatch()
   const leading = new LeaderSelector(zk, PATH).run(
     async () => {
       begun.open()

@@ -8,7 +8,8 @@ const PATH = '/workers'
 
 test('joining and leaving reach every observer', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const group = new Group(zk, PATH)
   const views: GroupView[] = []
   const controller = new AbortController()
@@ -33,8 +34,11 @@ test('joining and leaving reach every observer', async () => {
 
 test('a dead member leaves the group, and one that renews its session joins again', async () => {
   await using world = await World.start()
-  const [dying, renewing, observer] = [await world.client(), await world.client({ renewSession: true }), await world.client()]
-  const [dead, living] = [await new Group(dying, PATH).join('dead'), await new Group(renewing, PATH).join('living')]
+  const dying = await world.client()
+  const renewing = await world.client({ renewSession: true })
+  const observer = await world.client()
+  const dead = await new Group(dying, PATH).join('dead')
+  const living = await new Group(renewing, PATH).join('living')
   const old = renewing.sessionId
   await world.expire(dying)
   await world.expire(renewing)
@@ -48,7 +52,8 @@ test('a dead member leaves the group, and one that renews its session joins agai
 
 test("a maintained node is recreated after a deletion, and restored after another client's write", async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   await using node = new MaintainedNode(zk, '/a/b/node', 'mine')
   await node.ready()
   await other.set('/a/b/node', 'yours')
@@ -73,7 +78,8 @@ test('rapid updates are coalesced, and the last one is always written', async ()
 
 test('a maintained node waits while another session owns its path', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const first = new MaintainedNode(zk, '/node', 'first')
   await first.ready()
   const second = new MaintainedNode(other, '/node', 'second')
@@ -88,7 +94,8 @@ test('a maintained node waits while another session owns its path', async () => 
 
 test('closing a node that waits for its name leaves the node of the other session alone', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   await using first = new MaintainedNode(zk, '/node', 'first')
   await first.ready()
   const second = new MaintainedNode(other, '/node', 'second')

@@ -75,7 +75,8 @@ test('close deletes a node that the client may no longer read', async () => {
 
 test.each([false, true])("a lost update does not overwrite a successor's node (retryWrites: %s)", async (retryWrites) => {
   await using world = await World.start()
-  const [zk, other] = [await world.proxied({ retryWrites }), await world.client()]
+  const zk = await world.proxied({ retryWrites })
+  const other = await world.client()
   await using node = new MaintainedNode(zk, '/node', 'mine')
   await node.ready()
   const lost = world.proxy.loseRequest(Opcode.setData)

@@ -37,7 +37,8 @@ const BEFORE_DELETION: Readonly<Record<string, (world: World, zk: ZooKeeper, oth
 
 test.each(Object.entries(BEFORE_DELETION))('a holder that has not read its signal notices a deletion if %s', async (_, act) => {
   await using world = await World.start({})
-  const [zk, other] = [await world.proxied(), await world.client()]
+  const zk = await world.proxied()
+  const other = await world.client()
   await zk.create('/lock')
   const lease = await new Lock(zk, '/lock').acquire()
   await act(world, zk, other)
@@ -88,7 +89,8 @@ test.each([false, true])(
     const other = await world.client()
     for (const { opcode, lose } of LOSSES) {
       for (const isHeld of [false, true]) {
-        const [zk, path] = [await world.proxied({ retryWrites }), `/${opcode}-${lose}-${isHeld}`]
+        const zk = await world.proxied({ retryWrites })
+        const path = `/${opcode}-${lose}-${isHeld}`
         await use(zk, `${path}-sibling`)
         const held = isHeld ? await new Lock(other, path).acquire() : null
         const [, lease] = await Promise.all([world.proxy[lose](opcode), new Lock(zk, path).tryAcquire()])
@@ -112,7 +114,8 @@ test('a new name works after its parent was deleted, and an old one where no dir
 
 test('a waiter rejoins the wait queue behind the holder of a directory that was deleted and created again', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   await new Lock(other, '/lock').acquire()
   const waiting = new Lock(zk, '/lock').acquire()
   await until(async () => (await zk.children('/lock')).length === 2)
@@ -126,7 +129,8 @@ test('a waiter rejoins the wait queue behind the holder of a directory that was 
 
 test("a waiting writer notices a reader that has taken its predecessor's number under another name", async () => {
   await using world = await World.start({})
-  const [[zk, trips], other] = [await traced(world), await world.client()]
+  const [zk, trips] = await traced(world)
+  const other = await world.client()
   const held = await new ReadWriteLock(other, '/lock').write.acquire()
   const reads = (): number => trips.list.flat().filter((operation) => operation === 'getData').length
   let isGranted = false
@@ -142,7 +146,8 @@ test("a waiting writer notices a reader that has taken its predecessor's number 
 
 test('a call that is aborted at once sends nothing, and so is no obstacle for the next', async () => {
   await using world = await World.start({})
-  const [[zk, trips], stop] = [await traced(world), new AbortController()]
+  const [zk, trips] = await traced(world)
+  const stop = new AbortController()
   const abortAtOnce = (): Promise<unknown> =>
     Promise.allSettled([new Lock(zk, '/lock').acquire(stop), Promise.resolve(stop.abort())])
   expect(await trips.of(abortAtOnce)).toEqual([])

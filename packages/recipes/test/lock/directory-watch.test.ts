@@ -12,7 +12,8 @@ test.each(MODES.flatMap((mode) => ORDERS.map((order) => [mode, order] as const))
   'a %s watch that is added %s a lock gets its events, and the holder notices a deletion',
   async (mode, order) => {
     await using world = await World.start()
-    const [zk, other] = [await world.client(), await world.client()]
+    const zk = await world.client()
+    const other = await world.client()
     await zk.create('/lock')
     let eventCount = 0
     const add = () => zk.addWatch('/lock', mode, () => void eventCount++)
@@ -38,7 +39,8 @@ const SILENCERS: Readonly<Record<string, (zk: ZooKeeper, other: ZooKeeper) => Pr
 
 test.each(Object.entries(SILENCERS))('the holder notices a deletion after %s', async (_, silence) => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   await zk.create('/lock')
   const lease = await new Lock(zk, '/lock').acquire()
   await silence(zk, other)

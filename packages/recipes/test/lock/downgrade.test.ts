@@ -7,7 +7,8 @@ const PATH = '/catalogue'
 
 test.each(['curator', 'kazoo'] as const)('a writer becomes a reader before any other writer comes in (%s)', async (layout) => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const lock = new ReadWriteLock(zk, PATH, { layout })
   const writing = await lock.write.acquire()
   const nextWriter = new ReadWriteLock(other, PATH, { layout }).write.acquire()
@@ -27,7 +28,8 @@ test.each(['curator', 'kazoo'] as const)('a writer becomes a reader before any o
 
 test('readers waiting behind a writer are admitted when it downgrades', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const lock = new ReadWriteLock(zk, PATH)
   const writing = await lock.write.acquire()
   const waiting = new ReadWriteLock(other, PATH).read.acquire()

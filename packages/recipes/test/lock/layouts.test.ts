@@ -10,7 +10,8 @@ const KAZOO_MARK = '0123456789abcdef0123456789abcdef'
 
 test('a lock waits for the nodes of both Curator and kazoo, whatever its own layout', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   for (const foreign of [`${KAZOO_MARK}__lock__`, `_c_${KAZOO_MARK}-lock-`]) {
     const path = `/${foreign}`
     const node = await other.create(`${path}/${foreign}`, '', EPHEMERAL)

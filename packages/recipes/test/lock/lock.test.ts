@@ -123,7 +123,8 @@ test('cancelling after the reply to the create was lost leaves no node', async (
 
 test('a cancelled waiter deletes its node, and later waiters move up', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const held = await new Lock(zk, PATH).acquire()
   const controller = new AbortController()
   const given = await lineUp(other, 2, controller.signal)
@@ -150,7 +151,8 @@ test('a deadline ends the wait, and an already aborted signal prevents it', asyn
 
 test('the lease of an expired session is lost, and the next waiter gets the lock', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const held = await new Lock(zk, PATH).acquire()
   const waiting = await lineUp(other, 2)
   await world.expire(zk)
@@ -164,7 +166,8 @@ test('the lease of an expired session is lost, and the next waiter gets the lock
 
 test('a waiter whose session expires rejoins the wait queue in the next one, if the client renews it', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client({ renewSession: true })]
+  const zk = await world.client()
+  const other = await world.client({ renewSession: true })
   const held = await new Lock(zk, PATH).acquire()
   const waiting = await lineUp(other, 2)
   await world.expire(other)
@@ -176,7 +179,8 @@ test('a waiter whose session expires rejoins the wait queue in the next one, if 
 
 test('a waiter whose session expires just before it watches its predecessor rejoins the wait queue', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.proxied({ renewSession: true })]
+  const zk = await world.client()
+  const other = await world.proxied({ renewSession: true })
   await using held = await new Lock(zk, PATH).acquire()
   const lost = world.proxy.loseRequest(Opcode.getData).then(() => world.proxy.block())
   const acquiring = new Lock(other, PATH).acquire()
@@ -191,7 +195,9 @@ test('a waiter whose session expires just before it watches its predecessor rejo
 
 test('acquire rejects if the session expires without renewal or the client is closed', async () => {
   await using world = await World.start()
-  const [zk, other, third] = [await world.client(), await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
+  const third = await world.client()
   await using held = await new Lock(zk, PATH).acquire()
   const waiting = await lineUp(other, 2)
   await world.expire(other)
@@ -204,7 +210,8 @@ test('acquire rejects if the session expires without renewal or the client is cl
 
 test('a lost connection alone affects neither the holder nor the waiters', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.proxied(), await world.proxied()]
+  const zk = await world.proxied()
+  const other = await world.proxied()
   const held = await new Lock(zk, PATH).acquire()
   const waiting = await lineUp(other, 2)
   await world.cutAndReconnect(zk, other)
@@ -230,7 +237,8 @@ test("a lease is lost as soon as the session may have expired by the client's cl
 
 test('a lease is lost when somebody deletes its node, and a waiter whose node is deleted rejoins the wait queue', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const held = await new Lock(zk, PATH).acquire()
   const waiting = await lineUp(other, 2)
   const [, second] = (await nodesOf(zk)).sort((left, right) => Number(left.slice(-10)) - Number(right.slice(-10)))

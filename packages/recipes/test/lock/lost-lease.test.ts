@@ -193,7 +193,8 @@ test('a writer that downgrades keeps its result', async () => {
 
 test('releasing one lock of a multi-lock does not excuse the loss of another', async () => {
   await using world = await start()
-  const [zk, operator] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const operator = await world.client()
   const running = MultiLock.of(zk, ['/a', '/b']).withLock(async ({ leases: [first, second] }) => {
     await first?.release()
     await operator.delete(second?.path ?? '')
@@ -262,7 +263,8 @@ test('a shutdown during a short disconnect leaves no node behind', async () => {
 
 test("with a connection, withLock awaits its release although the caller's signal is aborted", async () => {
   await using world = await start()
-  const [zk, operator] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const operator = await world.client()
   const stop = new AbortController()
   const task = (lease: Lease) => operator.delete(lease.path).then(() => stop.abort())
   await expect(new Lock(zk, '/lock').withLock(task, { signal: stop.signal })).rejects.toMatchObject({ code: 'LEASE_LOST' })
@@ -270,7 +272,8 @@ test("with a connection, withLock awaits its release although the caller's signa
 
 test("the error gives the reason and the task's result, but does not print the result", async () => {
   await using world = await start()
-  const [zk, operator] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const operator = await world.client()
   const task = (lease: Lease) => operator.delete(lease.path).then(() => ({ password: 'stripes', id: 1n }))
   const error = await new Lock(zk, '/lock').withLock(task).catch((thrown: unknown) => thrown)
   expect(isZooKeeperError(error, 'LEASE_LOST') && error.result).toEqual({ password: 'stripes', id: 1n })
@@ -280,7 +283,8 @@ test("the error gives the reason and the task's result, but does not print the r
 
 test.each(['lock', 'multi-lock'])("a check of the %s's nodes fences a former holder that has a new session", async (kind) => {
   await using world = await start()
-  const [former, next] = [await world.proxied({ renewSession: true }), await world.client()]
+  const former = await world.proxied({ renewSession: true })
+  const next = await world.client()
   await next.create('/sum', '0')
   const write = (zk: ZooKeeper, leases: readonly Lease[], value: string) => {
     const transaction = zk.transaction()

@@ -21,7 +21,8 @@ const HOLDERS: Readonly<Record<string, Holder>> = {
 
 test.each(Object.entries(HOLDERS))('every other lock and election waits for the holder "%s"', async (firstName, first) => {
   await using world = await World.start()
-  const [one, two] = [await world.client(), await world.proxied()]
+  const one = await world.client()
+  const two = await world.proxied()
   for (const [secondName, second] of Object.entries(HOLDERS)) {
     if (firstName === 'read' && secondName === 'read') continue
     const path = `/${secondName}`
@@ -61,7 +62,8 @@ async function expectRefusal(zk: ZooKeeper, call: Promise<unknown>): Promise<voi
 
 test.each(Object.entries(HOLDERS))('a semaphore of one permit and the holder "%s" refuse each other', async (_, holder) => {
   await using world = await World.start()
-  const [one, two] = [await world.client({ logger: silentLogger }), await world.client()]
+  const one = await world.client({ logger: silentLogger })
+  const two = await world.client()
   for (const layout of ['kazoo', 'curator'] as const) {
     const semaphore = new Semaphore(two, '/path', { permitsMax: 1, layout })
     await semaphore.withLock(() =>
@@ -84,7 +86,8 @@ test.each([1, 2, 3])(
   'semaphores of two layouts with %i permits refuse each other, and leave the path usable',
   async (permitsMax) => {
     await using world = await World.start()
-    const [one, two] = [await world.client(), await world.client()]
+    const one = await world.client()
+    const two = await world.client()
     for (const [own, other] of [
       ['curator', 'kazoo'],
       ['kazoo', 'curator'],
@@ -102,7 +105,8 @@ test.each([1, 2, 3])(
 
 test('a semaphore of several permits refuses permits of the other layout, but not a lock', async () => {
   await using world = await World.start()
-  const [one, two] = [await world.client(), await world.client()]
+  const one = await world.client()
+  const two = await world.client()
   const curator = new Semaphore(one, '/path', { permitsMax: 5 })
   const kazoo = new Semaphore(two, '/path', { permitsMax: 5, layout: 'kazoo' })
   await curator.withLock(() => new Lock(one, '/path').withLock(() => curator.withLock(() => undefined)))
@@ -123,7 +127,8 @@ test.each(['release-2024010112', 'console-sole-lease-0000000001', 'block-0000000
 
 test('a leader that locks the path of its election is warned, also behind another candidate', async () => {
   await using world = await World.start()
-  const [[zk, warnings], [other, ofOther]] = [await warned(world), await warned(world)]
+  const [zk, warnings] = await warned(world)
+  const [other, ofOther] = await warned(world)
   await using leader = new LeaderLatch(zk, '/app/path')
   await leader.whenLeading()
   await using _ = new LeaderLatch(other, '/app/path')

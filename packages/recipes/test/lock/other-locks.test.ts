@@ -26,7 +26,8 @@ function later<T>(promise: Promise<T>): { readonly lease: Promise<T>; readonly i
 
 test('an owner reacquires a re-entrant lock at once, and frees it after as many releases', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const lock = new ReentrantLock(zk, PATH)
   const owner = {}
   const outer = await lock.acquire(owner)
@@ -56,7 +57,8 @@ test('another owner of the same client waits for a re-entrant lock', async () =>
 
 test('concurrent acquisitions by one owner each have their own deadline', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const held = await new ReentrantLock(other, PATH).acquire('other')
   const lock = new ReentrantLock(zk, PATH)
   const short = lock.acquire('me', { deadlineMs: 20 })
@@ -195,7 +197,8 @@ test('a semaphore never grants more than permitsMax leases while sessions expire
 
 test('a multi-lock has all of its locks or none', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const both = await MultiLock.of(zk, ['/m/b', '/m/a', '/m/b']).acquire()
   const controller = new AbortController()
   const waiting = later(MultiLock.of(other, ['/m/0', '/m/a']).acquire({ signal: controller.signal }))
@@ -224,7 +227,8 @@ test('a multi-lock is lost when one of its locks is', async () => {
 
 test('multi-locks that name the same locks in different orders do not wait for each other', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const use = async (client: ZooKeeper, paths: string[]): Promise<void> => {
     for (let turn = 0; turn < 10; turn += 1) await (await MultiLock.of(client, paths).acquire()).release()
   }
@@ -234,7 +238,8 @@ test('multi-locks that name the same locks in different orders do not wait for e
 
 test('every kind of lock supports tryAcquire and withLock', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const locksOf = (client: ZooKeeper) =>
     [
       ['lock', new Lock(client, '/try/lock')],
@@ -261,7 +266,8 @@ function ownedBy(lock: ReentrantLock, owner: unknown): Pick<Lock, 'tryAcquire' |
 
 test('tryAcquire succeeds for the owner of a re-entrant lock, and for as many permits as a semaphore has free', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const lock = new ReentrantLock(zk, PATH)
   const outer = await lock.tryAcquire('me')
   const inner = await lock.tryAcquire('me')
@@ -280,7 +286,8 @@ test('tryAcquire succeeds for the owner of a re-entrant lock, and for as many pe
 test('the lease of several locks has no token of its own, but can be printed and nested', async () => {
   await using world = await World.start()
   const zk = await world.client()
-  const [several, single] = [await MultiLock.of(zk, ['/a', '/b']).acquire(), await MultiLock.of(zk, ['/c']).acquire()]
+  const several = await MultiLock.of(zk, ['/a', '/b']).acquire()
+  const single = await MultiLock.of(zk, ['/c']).acquire()
   const nested = await new MultiLock(zk, [MultiLock.of(zk, ['/d', '/e'])]).acquire()
   for (const lease of [several, nested]) {
     expect(() => lease.fencingToken).toThrow(/has no single fencingToken.*lease\.leases/)

@@ -41,7 +41,8 @@ test('a burst beyond the limit gets all free permits without the wait queue, and
 
 test('a free permit is left to a waiter that needs two', async () => {
   await using world = await World.start({})
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const held = await new Semaphore(zk, PATH, { permitsMax: 2 }).acquire()
   const waiting = new Semaphore(zk, PATH, { permitsMax: 2 }).acquire({ permits: 2 })
   await until(

@@ -17,7 +17,8 @@ describe.each(Object.entries(KINDS))('a lease of a %s', (_, acquire) => {
     ['ABORTED', { signal: AbortSignal.abort() }],
   ])('is released although the wait ends with %s', async (code, options) => {
     await using world = await World.start()
-    const [zk, other] = [await world.proxied(), await world.client()]
+    const zk = await world.proxied()
+    const other = await world.client()
     const lease = await acquire(zk)
     world.proxy.swallowsReplies = true
     await expect(lease.release(options)).rejects.toMatchObject({ code })

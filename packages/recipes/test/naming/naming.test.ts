@@ -5,7 +5,8 @@ import { Opcode, World } from '../support/test-world.ts'
 test('ten clients get a thousand numbers and a thousand names each, all of them different', async () => {
   await using world = await World.start()
   const clients = await Promise.all(Array.from({ length: 10 }, () => world.client()))
-  const [numbers, names] = [new Set<bigint>(), new Set<string>()]
+  const numbers = new Set<bigint>()
+  const names = new Set<string>()
   const ask = async (ids: UniqueIds): Promise<void> => {
     // Create the node first. Calls made before it exists are retried, which would reorder them.
     await ids.nextNumber()
@@ -39,8 +40,10 @@ test('a lost reply causes neither a duplicate name nor a second node', async () 
 
 test("a name resolves to its owner's text until the owner releases it", async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
-  const [mine, theirs] = [new NameRegistry(zk, '/names'), new NameRegistry(other, '/names')]
+  const zk = await world.client()
+  const other = await world.client()
+  const mine = new NameRegistry(zk, '/names')
+  const theirs = new NameRegistry(other, '/names')
   const binding = await mine.bind('billing', '10.0.0.7:8080')
   expect([await theirs.resolve('billing'), await theirs.resolve('nobody')]).toEqual(['10.0.0.7:8080', null])
   const waiting = theirs.bind('billing', '10.0.0.8:8080')

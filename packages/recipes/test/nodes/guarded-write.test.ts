@@ -86,7 +86,8 @@ describe.each(CLIENTS)('with %s', (_, options) => {
 
     test("does not send a lost request again to a successor's node", async () => {
       await using world = await World.start()
-      const [zk, other] = [await world.proxied(options), await world.client()]
+      const zk = await world.proxied(options)
+      const other = await world.client()
       await zk.create('/node')
       const loss = world.proxy.loseRequest(opcode)
       const calls = Promise.all([call(zk).catch(codeOf), zk.children('/').catch(codeOf)])
@@ -147,7 +148,8 @@ test('an increment is not repeated on a new counter at the same path', async () 
 
 test('open keeps its position among the calls of its client', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const barrier = new Barrier(zk, '/gate')
   await Promise.all([barrier.open(), barrier.shut(), barrier.open()])
   expect(await zk.exists('/gate')).toBeNull()
@@ -159,7 +161,8 @@ test('open keeps its position among the calls of its client', async () => {
 
 test('a repeated open deletes a gate that has become unreadable', async () => {
   await using world = await World.start()
-  const [barrier, zk] = [new Barrier(await world.proxied(), '/gate'), await world.client()]
+  const barrier = new Barrier(await world.proxied(), '/gate')
+  const zk = await world.client()
   await zk.create('/gate')
   await interrupt(world, world.proxy.loseRequest(Opcode.delete), barrier.open(), () =>
     zk.setAcl('/gate', [{ perms: Perm.write, scheme: 'world', id: 'anyone' }]),

@@ -59,7 +59,8 @@ test("a counter in another program's container starts at its initial value and i
 
 test('a value is not deleted with its container if the reply to its first write is lost', async () => {
   await using world = await World.start(EAGER_CLEANUP)
-  const [zk, proxied] = [await world.client(), await world.proxied()]
+  const zk = await world.client()
+  const proxied = await world.proxied()
   await new Lock(zk, '/value/lock').withLock(() => {
     void world.proxy.loseReplyTo(Opcode.setData)
     return new Configuration(proxied, '/value', textCodec).publish('kept')
@@ -70,7 +71,8 @@ test('a value is not deleted with its container if the reply to its first write 
 
 test('a container is pinned if the read before its first write is sent again and shows that write', async () => {
   await using world = await World.start(OWN_SERVER)
-  const [zk, proxied] = [await world.client(), await world.proxied({ retryWrites: true })]
+  const zk = await world.client()
+  const proxied = await world.proxied({ retryWrites: true })
   vi.spyOn(proxied, 'isContainer').mockResolvedValue(null)
   await zk.create('/value', '', { mode: 'container' })
   await zk.create('/value/child')
@@ -100,7 +102,8 @@ test('a value written to a new container before its first child is not deleted w
 test('values that predate the lock, and empty nodes without children, are not pinned', async () => {
   await using world = await World.start(EAGER_CLEANUP)
   const zk = await world.client()
-  const [first, prepared] = [new Configuration(zk, '/first', textCodec), new Configuration(zk, '/prepared', textCodec)]
+  const first = new Configuration(zk, '/first', textCodec)
+  const prepared = new Configuration(zk, '/prepared', textCodec)
   await first.publish('one')
   await new Lock(zk, '/first/lock').withLock(() => first.publish('two'))
   await Promise.all([zk.create('/prepared'), zk.create('/count')])
@@ -294,7 +297,8 @@ test('recipes guess the type if the server cannot tell it', async () => {
 test("nextNumber does not change its node's data", async () => {
   await using world = await World.start()
   const zk = await world.client()
-  const [ids, configuration] = [new UniqueIds(zk, '/node'), new Configuration(zk, '/node', textCodec)]
+  const ids = new UniqueIds(zk, '/node')
+  const configuration = new Configuration(zk, '/node', textCodec)
   const first = await ids.nextNumber()
   const version = await configuration.publish('kept')
   expect(await ids.nextNumber()).toBeGreaterThan(first)

@@ -60,7 +60,8 @@ test('shards are divided among the current members, and each has one owner at a 
 
 test('an error in the work ends the run and releases the other shards', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const board = new Board()
   const work = board.work('first')
   const failing = start(zk, 'first', (shard, signal, lease) => {
@@ -83,7 +84,8 @@ test('shard names must be valid node names and unique', async () => {
 test('at a shutdown, one slow shard does not delay the transfer of the others', async () => {
   await using world = await World.start()
   const board = new Board()
-  const [work, slow] = [board.work('first'), latch()]
+  const work = board.work('first')
+  const slow = latch()
   let slowShard: string | undefined
   const first = start(await world.client(), 'first', async (shard, signal, lease) => {
     await work(shard, signal, lease)
@@ -119,7 +121,8 @@ test('a member whose list is too long to store warns, also without a logger, and
   const warn = vi.fn()
   const zk = await world.client({ runtime: { ...(await world.client()).runtime, warn }, maxPacketBytes: 4_000 })
   const shards = Array.from({ length: 20 }, (_, index) => `${index}`.padEnd(250, 'x'))
-  const [shutdown, owned] = [new AbortController(), new Set<string>()]
+  const shutdown = new AbortController()
+  const owned = new Set<string>()
   const work = (shard: string): void => void (owned.add(shard).size === shards.length && shutdown.abort())
   await new Partitioner(zk, '/mails', shards).run(work, { signal: shutdown.signal })
   expect(warn.mock.calls.join()).toContain('has no room for its list of shards')

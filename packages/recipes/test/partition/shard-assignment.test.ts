@@ -27,7 +27,8 @@ test('each shard has one owner, and all members have the same number of shards, 
 test('when a member leaves, few shards move besides its own', () => {
   const members = ['a', 'b', 'c', 'd', 'e']
   for (const gone of members) {
-    const [before, after] = [ownersOf(members), ownersOf(members.filter((member) => member !== gone))]
+    const before = ownersOf(members)
+    const after = ownersOf(members.filter((member) => member !== gone))
     const moved = SHARDS.filter((shard) => before.get(shard) !== gone && before.get(shard) !== after.get(shard))
     expect(moved.length).toBeLessThan(SHARDS.length / 3)
   }

@@ -7,8 +7,11 @@ const PATH = '/import'
 
 test("the board shows each living worker's last report, which disappears with the worker", async () => {
   await using world = await World.start()
-  const [zk, other, observer] = [await world.client(), await world.client(), await world.client()]
-  const [first, second] = [new ProgressReporter(zk, PATH, 'a'), new ProgressReporter(other, PATH, 'b')]
+  const zk = await world.client()
+  const other = await world.client()
+  const observer = await world.client()
+  const first = new ProgressReporter(zk, PATH, 'a')
+  const second = new ProgressReporter(other, PATH, 'b')
   await using board = new ProgressBoard(observer, PATH)
   for (let done = 1; done <= 50; done += 1) first.report({ done, total: 50, message: `file ${done}` })
   second.report({ done: 3 })

@@ -2,7 +2,7 @@ import { decodeText, OPEN_ACL, Perm, silentLogger, type ZooKeeper, ZooKeeperErro
 import { MARKED_OPS_MAX } from '@tskeeper/protocol/queues'
 import { expect, vi } from 'vitest'
 import { DelayQueue, FifoQueue, type JobContext, PriorityQueue, textCodec } from '../../src/index.ts'
-import { EntryWriter } from '../../src/queue/put/entry-writer.ts'
+import { JobWriter } from '../../src/queue/put/job-writer.ts'
 import { test } from '../support/queue-routes.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
@@ -43,7 +43,8 @@ test('puts into all kinds of queue and operations commit with the acknowledgemen
   await using world = await World.start()
   const zk = await world.client()
   const [one, two] = stages(zk)
-  const [urgent, later] = [new PriorityQueue(zk, '/app/urgent', TEXT), new DelayQueue(zk, '/app/later', TEXT)]
+  const urgent = new PriorityQueue(zk, '/app/urgent', TEXT)
+  const later = new DelayQueue(zk, '/app/later', TEXT)
   await one.put('doc')
   await work(one, (job, { attachPut, attach }) => {
     for (const part of ['a', 'b']) attachPut(two, `${job} ${part}`)
@@ -153,7 +154,8 @@ test('a full target gives jobs back without an attempt, and can still be drained
   const isStuck = async () =>
     Object.entries(await one.jobCounts()).every(([key, n]) => !/^(waiting|running)$/.test(key) || n === 0)
   await work(one, (job, { attachPut }) => attachPut(two, job), isStuck, 16)
-  const [counts, moved] = [await one.jobCounts(), await two.size()]
+  const counts = await one.jobCounts()
+  const moved = await two.size()
   expect([counts.failed, counts.delayed + moved, moved > 0 && moved < 12]).toEqual([0, 30, true])
   const [delayed] = await Array.fromAsync(one.jobs('delayed'))
   await one.runNow(delayed?.id ?? null)
@@ -192,7 +194,8 @@ test.each(
 
 test('an acknowledgement whose request is lost does not take a cancel for its own commit', async () => {
   await using world = await World.start({})
-  const [[one, two], [operator]] = [stages(await world.proxied()), stages(await world.client())]
+  const [one, two] = stages(await world.proxied())
+  const [operator] = stages(await world.client())
   await Promise.all([one.put('doc'), two.put('old')])
   const entry = await one.take()
   entry.attachPut(two, 'new')
@@ -291,7 +294,7 @@ test('a put whose reply was lost with its session is not judged by the receipt o
   await lost
   world.proxy.block()
   // Hold the put back until an acknowledgement of the new session has asked for a receipt.
-  const writer = EntryWriter.of(zk, two.path)
+  const writer = JobWriter.of(zk, two.path)
   vi.spyOn(zk, 'multi').mockImplementationOnce(async () => {
     await writer.receipt(OPEN_ACL)
     throw new ZooKeeperError('CONNECTION_LOSS', 'another connection is lost')

@@ -68,7 +68,8 @@ test('a waiting consumer wakes for a retry that is due before the first entry', 
   await using world = await World.start()
   const queue = new DelayQueue(await world.client(), PATH)
   for (const [index, text] of ['late', 'soon'].entries()) await queue.putAt(text, { dueMs: 1e12 + index })
-  const [late, soon] = [await queue.take(), await queue.take()]
+  const late = await queue.take()
+  const soon = await queue.take()
   const waiting = queue.take({ deadlineMs: 30_000 })
   await late.retry({ delayMs: HOUR_MS })
   await soon.retry({ delayMs: 100 })
@@ -122,7 +123,8 @@ test('attempts are counted correctly with several consumers and cut connections'
   const queue = new FifoQueue(await world.client(), PATH)
   const jobs = Array.from({ length: 8 }, (_, index) => `job-${index}`)
   await Promise.all(jobs.map((job) => queue.put(job)))
-  const [seen, stop] = [[] as string[], new AbortController()]
+  const seen = [] as string[]
+  const stop = new AbortController()
   const consume = async (): Promise<void> => {
     const own = new FifoQueue(await world.proxied(), PATH, { attemptsMax: 3 })
     while (!stop.signal.aborted) {
@@ -198,7 +200,8 @@ test('at a hard count quota the client counts the attempts, and a failing entry 
 /** Calls `interrupt` when the next claim can no longer be stopped, and the client has not read its entry yet. */
 function duringClaim(zk: ZooKeeper, interrupt: () => void): void {
   const hooks = hooksOf(zk)
-  const [get, claimJobs] = [zk.get.bind(zk), hooks.claimJobs.bind(hooks)]
+  const get = zk.get.bind(zk)
+  const claimJobs = hooks.claimJobs.bind(hooks)
   const watchLeader = () =>
     vi.spyOn(hooks, 'claimJobs').mockImplementationOnce((...given) => {
       const claiming = claimJobs(...given)
@@ -251,7 +254,8 @@ test('without the option acl, the queue of failed entries gets the same ACL as t
   await new FifoQueue(zk, PATH, { acl: CREATOR_ALL_ACL }).put('secret')
   const queue = new FifoQueue(zk, PATH)
   await (await queue.take()).fail()
-  const [{ path }, stranger] = [await queue.failed.take(), await world.client()]
+  const { path } = await queue.failed.take()
+  const stranger = await world.client()
   await expect(stranger.delete(path)).rejects.toMatchObject({ code: 'NO_AUTH' })
 })
 

@@ -3,7 +3,7 @@
 import { decodeText, OPEN_ACL, Perm, silentLogger, type ZooKeeper } from '@tskeeper/client'
 import { expect, vi } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue } from '../../src/index.ts'
-import { warnIfQueueTooLong } from '../../src/queue/backlog-cache.ts'
+import { warnIfQueueTooLong } from '../../src/queue/fallback/backlog-cache.ts'
 import { byRoute, fallbackTest, idleTake, test } from '../support/queue-routes.ts'
 import { until, World } from '../support/test-world.ts'
 
@@ -38,8 +38,10 @@ async function expectNoWatch(zk: ZooKeeper): Promise<void> {
 
 test("a consumer sees other clients' puts, retries and deletions in order, without listing the queue", async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
-  const [queue, theirs] = [new PriorityQueue(zk, PATH), new PriorityQueue(other, PATH)]
+  const zk = await world.client()
+  const other = await world.client()
+  const queue = new PriorityQueue(zk, PATH)
+  const theirs = new PriorityQueue(other, PATH)
   const paths = await times(LENGTH, (index) => theirs.put(String(index), { priority: 5 }))
   const lists = await follow(zk)
   await (await theirs.take()).retry({ delayMs: HOUR_MS })
@@ -57,7 +59,9 @@ test("a consumer sees other clients' puts, retries and deletions in order, witho
 test('process starts a backlog in order, and drops its watch when the queue is empty', async () => {
   await using world = await World.start()
   const zk = await world.client()
-  const [queue, stop, seen] = [new FifoQueue(zk, PATH), new AbortController(), [] as number[]]
+  const queue = new FifoQueue(zk, PATH)
+  const stop = new AbortController()
+  const seen = [] as number[]
   await times(2 * LENGTH, (index) => queue.put(String(index)))
   const lists = await follow(zk)
   const handler = (data: Uint8Array) => seen.push(Number(decodeText(data))) === 2 * LENGTH && stop.abort()
@@ -69,10 +73,12 @@ test('process starts a backlog in order, and drops its watch when the queue is e
 
 test('a waiting consumer wakes for a new entry, a released one and one that becomes due', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   await lengthen(other)
   await follow(zk)
-  const [queue, theirs] = [new DelayQueue(zk, PATH), new DelayQueue(other, PATH)]
+  const queue = new DelayQueue(zk, PATH)
+  const theirs = new DelayQueue(other, PATH)
   await theirs.put('released', { delayMs: 0 })
   const held = await theirs.take()
   const changes = {
@@ -89,9 +95,11 @@ test('a waiting consumer wakes for a new entry, a released one and one that beco
 
 fallbackTest('a consumer that began to wait before the client followed the queue wakes for a new entry', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   await other.create(ENTRIES, '', { withParents: true })
-  const [queue, watching] = [new FifoQueue(zk, PATH), vi.spyOn(zk, 'children')]
+  const queue = new FifoQueue(zk, PATH)
+  const watching = vi.spyOn(zk, 'children')
   const taking = queue.take()
   await until(() => watching.mock.calls.some(([path, options]) => path === ENTRIES && options?.watch !== undefined))
   const name = `${ENTRIES}/retry-1-${Date.now() + HOUR_MS}-entry-000-`
@@ -103,10 +111,12 @@ fallbackTest('a consumer that began to wait before the client followed the queue
 
 test('a key stays taken while another client retries its entry, and is free as soon as the entry is gone', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   await lengthen(other)
   const lists = await follow(zk)
-  const [queue, theirs] = [new FifoQueue(zk, PATH), new FifoQueue(other, PATH)]
+  const queue = new FifoQueue(zk, PATH)
+  const theirs = new FifoQueue(other, PATH)
   await theirs.put('first', KEY)
   for (let round = 0; round < 20; round++) {
     const job = await theirs.take()
@@ -120,7 +130,8 @@ test('a key stays taken while another client retries its entry, and is free as s
 
 fallbackTest('events that overtake a reply in a wrapped client cause no new list', async () => {
   await using world = await World.start({})
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   await lengthen(other)
   const lists = await follow(zk)
   const exists = zk.exists.bind(zk)
@@ -136,7 +147,8 @@ fallbackTest('events that overtake a reply in a wrapped client cause no new list
 
 test('an entry whose events the servers withhold is found all the same', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   await lengthen(other)
   await follow(zk)
   const unreadable = [{ perms: Perm.admin, scheme: 'world', id: 'anyone' }]
@@ -162,7 +174,8 @@ test.each(['connection', 'session', 'watch', 'directory'] as const)(
   'the view is right after the loss of its %s',
   async (loss) => {
     await using world = await World.start()
-    const [zk, other] = [await world.proxied({ renewSession: true }), await world.client()]
+    const zk = await world.proxied({ renewSession: true })
+    const other = await world.client()
     await lengthen(other)
     const lists = await follow(zk)
     const losing = {
@@ -183,7 +196,8 @@ test.each(['connection', 'session', 'watch', 'directory'] as const)(
 
 test('a client that no longer reads a busy queue drops its watch', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   await lengthen(other)
   await follow(zk)
   await times(1_200, () => new FifoQueue(other, PATH).put('job'))
@@ -197,7 +211,8 @@ test('clients from at() share the view of their session', async () => {
   await lengthen(zk)
   const lists = await follow(zk)
   const inner = zk.at(PATH)
-  const [same, other] = [new FifoQueue(zk.at('/'), PATH), new FifoQueue(inner, PATH)]
+  const same = new FifoQueue(zk.at('/'), PATH)
+  const other = new FifoQueue(inner, PATH)
   expect([await same.size(), await other.size(), lists()]).toEqual([LENGTH, 0, 0])
 })
 

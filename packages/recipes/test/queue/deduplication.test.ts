@@ -39,7 +39,8 @@ test('concurrent producers add one entry for each key, and all get its path', as
 
 test.each(['reply', 'request'])('a lost %s adds one entry, also if a rival puts the same key meanwhile', async (lost) => {
   await using world = await World.start()
-  const [queue, rival] = [new FifoQueue(await world.proxied(), PATH), new FifoQueue(await world.client(), PATH)]
+  const queue = new FifoQueue(await world.proxied(), PATH)
+  const rival = new FifoQueue(await world.client(), PATH)
   await queue.put('without a key')
   const loss = lost === 'reply' ? world.proxy.loseReplyTo(Opcode.multi) : world.proxy.loseRequest(Opcode.multi)
   const [mine, theirs] = await Promise.all([queue.put('job', KEY), loss.then(() => rival.put('job', KEY))])
@@ -53,7 +54,8 @@ fallbackTest.each(['sync', 'exists', 'getChildren'] as const)(
     // The client repeats the requests that failed together in reverse order.
     const delaysMs = [200, 100]
     const zk = await world.proxied({ retry: { repeatsAmbiguousWrites: false, nextDelayMs: () => delaysMs.shift() ?? 0 } })
-    const [queue, rival] = [new FifoQueue(zk, PATH), new FifoQueue(await world.client(), PATH)]
+    const queue = new FifoQueue(zk, PATH)
+    const rival = new FifoQueue(await world.client(), PATH)
     await queue.put('without a key')
     const children = zk.children.bind(zk)
     let theirs: string | null = null
@@ -69,8 +71,10 @@ fallbackTest.each(['sync', 'exists', 'getChildren'] as const)(
 
 leaderTest('a duplicate whose job ends before its path is looked up is put again', async () => {
   await using world = await World.start()
-  const [zk, rival] = [await world.client(), new FifoQueue(await world.client(), PATH)]
-  const [queue, hooks] = [new FifoQueue(zk, PATH), hooksOf(zk)]
+  const zk = await world.client()
+  const rival = new FifoQueue(await world.client(), PATH)
+  const queue = new FifoQueue(zk, PATH)
+  const hooks = hooksOf(zk)
   const readQueue = hooks.readQueue.bind(hooks)
   await queue.put('old', KEY)
   const reads = vi.spyOn(hooks, 'readQueue').mockImplementationOnce(async (...given) => {
@@ -122,7 +126,8 @@ test.each([false, true])('a batch with and without keys keeps its order and its 
 test('a refused key or ACL does not fail the other entries of its batch', async () => {
   await using world = await World.start()
   const zk = await world.client()
-  const [queue, invalid] = [new FifoQueue(zk, PATH), new FifoQueue(zk, PATH, { acl: CREATOR_ALL_ACL })]
+  const queue = new FifoQueue(zk, PATH)
+  const invalid = new FifoQueue(zk, PATH, { acl: CREATOR_ALL_ACL })
   await queue.put('job')
   await zk.setAcl(`${PATH}/receipts`, [{ scheme: 'world', id: 'anyone', perms: Perm.all & ~Perm.write }])
   const puts = [queue.put('a'), queue.put('b'), queue.put('c', KEY), queue.put('d'), invalid.put('e'), queue.put('f')]

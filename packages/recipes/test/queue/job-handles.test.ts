@@ -59,7 +59,8 @@ test('a job without a time in its id, and one that is run early, go by their nod
   const early = await queue.put('job', { delayMs: HOUR_MS })
   await queue.runNow(early)
   const foreign = await zk.create(`${PATH}/entries/entry-100-`, 'job', { mode: 'persistent-sequential' })
-  const [first, second] = [await queue.take(), await queue.take()]
+  const first = await queue.take()
+  const second = await queue.take()
   expect(first.firstDueMs).toBeLessThan(Date.now() + HOUR_MS / 2)
   expect(second.firstDueMs).toBe((await zk.exists(foreign))?.ctime)
 })
@@ -83,13 +84,12 @@ test('a key finds the live job, and then the one that failed last', async () => 
 
 test('on request, cancel ends a running job, which frees its share of the limit and never starts again', async () => {
   await using world = await World.start()
-  const [queue, operator] = [
-    new FifoQueue(await world.client({ logger: silentLogger }), PATH, { codec: textCodec }),
-    new FifoQueue(await world.client(), PATH),
-  ]
+  const queue = new FifoQueue(await world.client({ logger: silentLogger }), PATH, { codec: textCodec })
+  const operator = new FifoQueue(await world.client(), PATH)
   for (const job of ['stuck', 'next', 'waits']) await queue.put(job, { deduplicationKey: job })
   await operator.setLimits({ runningMax: 1 })
-  const [stop, signals] = [new AbortController(), new Map<string, AbortSignal>()]
+  const stop = new AbortController()
+  const signals = new Map<string, AbortSignal>()
   const processing = queue.process((job, { signal }) => signals.set(job, signal) && untilAborted(signal, stop.signal), {
     concurrency: 3,
     signal: stop.signal,

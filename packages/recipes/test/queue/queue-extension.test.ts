@@ -20,7 +20,8 @@ const numbersUpTo = (length: number): string[] => Array.from({ length }, (_, ind
 
 /** Processes `count` jobs, and returns them in the order of their starts. */
 async function run(zk: ZooKeeper, count: number, concurrency = 32): Promise<string[]> {
-  const [stop, seen] = [new AbortController(), [] as string[]]
+  const stop = new AbortController()
+  const seen = [] as string[]
   await new FifoQueue(zk, PATH, TEXT).process((job) => seen.push(job) === count && stop.abort(), {
     concurrency,
     signal: stop.signal,
@@ -55,11 +56,14 @@ leaderTest.each(
   [false, true].flatMap((retryWrites) => (['loseReplyTo', 'loseRequest'] as const).map((loss) => ({ retryWrites, loss }))),
 )('a batch of claims is made once, and leaves an older claim alone: %o', async ({ retryWrites, loss }) => {
   await using world = await World.start()
-  const [zk, other] = [await world.proxied({ retryWrites }), await world.client()]
+  const zk = await world.proxied({ retryWrites })
+  const other = await world.client()
   await fill(other, numbersUpTo(20))
   const queue = new FifoQueue(zk, PATH, TEXT)
   const older = await queue.take()
-  const [stop, finish, seen] = [new AbortController(), latch(), [] as string[]]
+  const stop = new AbortController()
+  const finish = latch()
+  const seen = [] as string[]
   const losing = world.proxy[loss](Opcode.multi)
   const handler = (job: string, { attempt }: { attempt: number }) => seen.push(`${job}:${attempt}`) && finish.opened
   const processing = queue.process(handler, { concurrency: 12, signal: stop.signal })
@@ -79,9 +83,11 @@ leaderTest.each(
 leaderTest('a worker gets its job although the reply to the look after its claim is lost', async () => {
   await using world = await World.start()
   const zk = await world.proxied()
-  const [queue, hooks] = [new FifoQueue(zk, PATH), hooksOf(zk)]
+  const queue = new FifoQueue(zk, PATH)
+  const hooks = hooksOf(zk)
   await fill(zk, ['first', 'second'])
-  const [claimJobs, lost] = [hooks.claimJobs.bind(hooks), latch()]
+  const claimJobs = hooks.claimJobs.bind(hooks)
+  const lost = latch()
   const claims = vi.spyOn(hooks, 'claimJobs').mockImplementationOnce((...given) => {
     void world.proxy.loseReplyTo(Opcode.exists).then(lost.open)
     return claimJobs(...given)
@@ -93,7 +99,8 @@ leaderTest('a worker gets its job although the reply to the look after its claim
 test('a worker that may not read the first job gets NO_AUTH instead of its data, and leaves it free', async () => {
   await using world = await World.start()
   const zk = await world.client()
-  const [queue, [path]] = [new FifoQueue(zk, PATH), await fill(zk, ['secret'])]
+  const queue = new FifoQueue(zk, PATH)
+  const [path] = await fill(zk, ['secret'])
   await zk.setAcl(path ?? '', [{ perms: Perm.all & ~Perm.read, scheme: 'world', id: 'anyone' }])
   await expect(queue.take()).rejects.toMatchObject({ code: 'NO_AUTH', path })
   expect(await zk.children(`${PATH}/taken`)).toEqual([])
@@ -114,7 +121,8 @@ leaderTest("a worker whose new connection's member lacks the extension asks the 
 
 leaderTest('a waiting worker joins the line again on a new connection', async () => {
   await using world = await World.start()
-  const [zk, producer] = [await world.proxied(), new FifoQueue(await world.client(), PATH)]
+  const zk = await world.proxied()
+  const producer = new FifoQueue(await world.client(), PATH)
   const { taking } = await idleTake(zk, new FifoQueue(zk, PATH))
   await world.cutAndReconnect(zk)
   await until(async () => (await world.watchCount()) === 1)
@@ -124,7 +132,8 @@ leaderTest('a waiting worker joins the line again on a new connection', async ()
 
 leaderTest('cancelled calls give up their one watch on the server, and the directory that they have made', async () => {
   await using world = await World.start()
-  const [zk, stop] = [await world.client(), new AbortController()]
+  const zk = await world.client()
+  const stop = new AbortController()
   const calls = Promise.allSettled([1, 2, 3].map(() => new FifoQueue(zk, PATH).take({ signal: stop.signal })))
   await until(async () => (await world.watchCount()) === 1)
   await zk.sync()
@@ -159,11 +168,14 @@ leaderTest('a call that is cancelled after any of its looks, or during one, leav
 
 leaderTest("a call whose look is followed by another call's event joins the line again when that one leaves", async () => {
   await using world = await World.start()
-  const [zk, producer] = [await world.client(), new FifoQueue(await world.client(), PATH)]
-  const [queue, hooks] = [new FifoQueue(zk, PATH), hooksOf(zk)]
+  const zk = await world.client()
+  const producer = new FifoQueue(await world.client(), PATH)
+  const queue = new FifoQueue(zk, PATH)
+  const hooks = hooksOf(zk)
   const { taking: first } = await idleTake(zk, queue)
   await zk.sync()
-  const [readQueue, claimJobs] = [hooks.readQueue.bind(hooks), hooks.claimJobs.bind(hooks)]
+  const readQueue = hooks.readQueue.bind(hooks)
+  const claimJobs = hooks.claimJobs.bind(hooks)
   const woken = Promise.withResolvers<void>()
   vi.spyOn(hooks, 'claimJobs').mockImplementationOnce((...given) => (woken.resolve(), claimJobs(...given)))
   // The second call learns its look's answer only after the event, as if both had come in one packet.
@@ -199,7 +211,8 @@ test("a worker does not share the refusal of another worker's ACL", async () => 
   await using world = await World.start()
   const zk = await world.client()
   const wrong = new FifoQueue(zk, PATH, { acl: [{ perms: Perm.all, scheme: 'auth', id: '' }] })
-  const [refused, taking] = [wrong.take(), new FifoQueue(zk, PATH).take()]
+  const refused = wrong.take()
+  const taking = new FifoQueue(zk, PATH).take()
   await expect(refused).rejects.toMatchObject({ code: 'INVALID_ACL' })
   const [path] = await fill(zk, ['job'])
   expect((await taking).path).toBe(path)
@@ -207,7 +220,8 @@ test("a worker does not share the refusal of another worker's ACL", async () => 
 
 test('an idle worker shows that its path is a queue, although another one lies below it', async () => {
   await using world = await World.start()
-  const [zk, stop] = [await world.client(), new AbortController()]
+  const zk = await world.client()
+  const stop = new AbortController()
   const queue = new FifoQueue(zk, PATH)
   await new FifoQueue(zk, `${PATH}/urgent`).put('job')
   const processing = queue.process(() => {}, { signal: stop.signal })
@@ -236,7 +250,8 @@ leaderTest(
       runtime: { ...runtime, clock },
       sessionTimeoutMs: 600_000,
     })
-    const [queue, claims] = [new FifoQueue(producer, PATH), vi.spyOn(hooksOf(zk), 'claimJobs')]
+    const queue = new FifoQueue(producer, PATH)
+    const claims = vi.spyOn(hooksOf(zk), 'claimJobs')
     const outcomes = (): string[] => claims.mock.settledResults.map(({ type }) => type)
     expect(await queue.put('keyed', KEY)).toBe(await queue.put('twice', KEY))
     await fill(producer, numbersUpTo(9))
@@ -252,9 +267,11 @@ leaderTest(
 
 leaderTest.each(['from the start', 'while a worker waits'])('a queue drains if memory refuses its index %s', async (when) => {
   await using world = await World.start()
-  const [zk, producer] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const producer = await world.client()
   using memory = vi.spyOn(MemoryGuard.prototype, 'takeIndex').mockReturnValue(when !== 'from the start')
-  const [queue, looks] = [new FifoQueue(producer, PATH), vi.spyOn(hooksOf(zk), 'readQueue')]
+  const queue = new FifoQueue(producer, PATH)
+  const looks = vi.spyOn(hooksOf(zk), 'readQueue')
   const running = run(zk, 101)
   await until(() => looks.mock.settledResults[0]?.type === 'fulfilled')
   memory.mockReturnValue(false)
@@ -289,7 +306,8 @@ leaderTest.each(['short', 'long'])(
   async (names) => {
     await using world = await World.start()
     const zk = await world.client(SMALL_REPLIES)
-    const [queue, jobs] = [new FifoQueue(zk, PATH, TEXT), numbersUpTo(400)]
+    const queue = new FifoQueue(zk, PATH, TEXT)
+    const jobs = numbersUpTo(400)
     const keyOf = (job: string) => ({ deduplicationKey: job.padEnd(names === 'long' ? 100 : 0, names === 'long' ? '/' : '') })
     const producer = new FifoQueue(await world.client(), PATH)
     const paths = await Promise.all(jobs.map((job) => producer.put(job, keyOf(job))))

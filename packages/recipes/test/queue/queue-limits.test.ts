@@ -6,7 +6,8 @@ import { fallbackTest, idleTake, leaderTest, test } from '../support/queue-route
 import { Opcode, until, World } from '../support/test-world.ts'
 
 const PATH = '/app/jobs'
-const [LIMITS, ADMISSIONS] = [`${PATH}/_tskeeper_limits`, `${PATH}/_tskeeper_admissions`]
+const LIMITS = `${PATH}/_tskeeper_limits`
+const ADMISSIONS = `${PATH}/_tskeeper_admissions`
 const OWNER = { auth: [{ scheme: 'digest', auth: 'app:secret' }] }
 const HOUR_MS = 3_600_000
 
@@ -16,8 +17,10 @@ function fill(queue: FifoQueue, count: number): Promise<unknown> {
 
 test.each([FifoQueue, PriorityQueue, DelayQueue])('the maximum holds for all clients, and can change: %o', async (Queue) => {
   await using world = await World.start()
-  const [zk, far] = [await world.client(), await world.client()]
-  const [one, other] = [new Queue(zk, PATH), new Queue(far, PATH)]
+  const zk = await world.client()
+  const far = await world.client()
+  const one = new Queue(zk, PATH)
+  const other = new Queue(far, PATH)
   await fill(new FifoQueue(zk, PATH), 6)
   const first = await other.take()
   await one.setLimits({ runningMax: 2 })
@@ -38,7 +41,8 @@ test.each([FifoQueue, PriorityQueue, DelayQueue])('the maximum holds for all cli
 
 test("a dead worker's claims count until its session expires", async () => {
   await using world = await World.start()
-  const [dead, queue] = [await world.proxied({ logger: silentLogger }), new FifoQueue(await world.client(), PATH)]
+  const dead = await world.proxied({ logger: silentLogger })
+  const queue = new FifoQueue(await world.client(), PATH)
   await fill(queue, 2)
   await queue.setLimits({ runningMax: 1 })
   const { path } = await new FifoQueue(dead, PATH).take()
@@ -65,10 +69,12 @@ test('a rate counts finished jobs and retries, outlasts an empty queue, and keep
 test("workers run every job once and in order, and no window of the servers' clock has too many", async () => {
   await using world = await World.start()
   const zk = await world.client()
-  const [queue, rate] = [new FifoQueue(zk, PATH), { count: 4, windowMs: 150 }]
+  const queue = new FifoQueue(zk, PATH)
+  const rate = { count: 4, windowMs: 150 }
   await queue.setLimits({ rate })
   await fill(queue, 18)
-  const [stop, starts] = [new AbortController(), [] as { job: string; token: bigint; timeMs: number }[]]
+  const stop = new AbortController()
+  const starts = [] as { job: string; token: bigint; timeMs: number }[]
   const work = async (): Promise<void> =>
     new FifoQueue(await world.client(), PATH, { codec: textCodec, attemptsMax: 1 }).process(
       async (job, { path, fencingToken }) =>
@@ -109,7 +115,8 @@ test.each(['countHardLimit=25', 'byteHardLimit=1500'])('a limited queue can be d
   await zk.create('/app')
   await zk.create('/zookeeper/quota/app/zookeeper_limits', `count=-1,bytes=-1=;${quota}`, { withParents: true })
   await zk.create('/zookeeper/quota/app/zookeeper_stats', 'count=1,bytes=0')
-  const [queue, limits] = [new FifoQueue(zk, PATH), { runningMax: 2, rate: { count: 40, windowMs: 100 } }]
+  const queue = new FifoQueue(zk, PATH)
+  const limits = { runningMax: 2, rate: { count: 40, windowMs: 100 } }
   // At a count quota, the limits can also come last.
   if (quota.startsWith('byte')) await queue.setLimits(limits)
   const putAll = (job: string): Promise<unknown> => queue.put(job).then(() => putAll(job))
@@ -130,7 +137,8 @@ test.each(['before', 'after'])('jobs that cannot move at a byte quota do not fil
   await zk.create('/app')
   await zk.create('/zookeeper/quota/app/zookeeper_limits', 'count=-1,bytes=-1=;byteHardLimit=5000', { withParents: true })
   await zk.create('/zookeeper/quota/app/zookeeper_stats', 'count=1,bytes=0')
-  const [queue, stop] = [new FifoQueue(zk, PATH, { codec: textCodec }), new AbortController()]
+  const queue = new FifoQueue(zk, PATH, { codec: textCodec })
+  const stop = new AbortController()
   for (const job of ['bad', 'bad']) await queue.put(job.padEnd(1_800))
   if (when === 'before') await queue.setLimits({ runningMax: 2 })
   const seen: string[] = []
@@ -171,11 +179,13 @@ test('if running jobs use the last nodes of a quota, an operator learns what hel
   await zk.create('/app')
   await zk.create('/zookeeper/quota/app/zookeeper_limits', 'count=-1,bytes=-1=;countHardLimit=20', { withParents: true })
   await zk.create('/zookeeper/quota/app/zookeeper_stats', 'count=1,bytes=0')
-  const [queue, paths] = [new FifoQueue(zk, PATH), [] as (string | null)[]]
+  const queue = new FifoQueue(zk, PATH)
+  const paths = [] as (string | null)[]
   const putAll = (): Promise<unknown> => queue.put('job').then((path) => paths.push(path) && putAll())
   await expect(putAll()).rejects.toMatchObject({ code: 'QUOTA_EXCEEDED' })
   await queue.setLimits({ runningMax: 2 })
-  const [running] = [await queue.take(), await queue.take()]
+  const running = await queue.take()
+  await queue.take()
   const refusal = { code: 'QUOTA_EXCEEDED', message: expect.stringContaining('try again when running jobs have finished') }
   for (const act of [() => queue.cancel(paths[5] ?? ''), () => queue.pause()]) await expect(act()).rejects.toMatchObject(refusal)
   await running.acknowledge()
@@ -187,7 +197,8 @@ test('if running jobs use the last nodes of a quota, an operator learns what hel
 test('an exhausted job that is too large to move fills neither limit', async () => {
   await using world = await World.start()
   const queue = new FifoQueue(await world.client({ logger: silentLogger }), PATH, { attemptsMax: 1 })
-  const [large, small] = [await queue.put(new Uint8Array(0xfffff - 300)), await queue.put('small')]
+  const large = await queue.put(new Uint8Array(0xfffff - 300))
+  const small = await queue.put('small')
   await (await queue.take()).release()
   await queue.setLimits({ runningMax: 1, rate: { count: 2, windowMs: HOUR_MS } })
   expect([(await queue.poll())?.path, await queue.cancel(large), await queue.failed.size()]).toEqual([small, true, 0])
@@ -197,8 +208,10 @@ test.each([Perm.all, Perm.all & ~Perm.admin])(
   'strangers cannot change the limits of a queue with the permissions %i',
   async (perms) => {
     await using world = await World.start()
-    const [zk, stranger] = [await world.client(OWNER), await world.client()]
-    const [worker, operator] = [new FifoQueue(zk, PATH, { acl: [{ perms, scheme: 'auth', id: '' }] }), new FifoQueue(zk, PATH)]
+    const zk = await world.client(OWNER)
+    const stranger = await world.client()
+    const worker = new FifoQueue(zk, PATH, { acl: [{ perms, scheme: 'auth', id: '' }] })
+    const operator = new FifoQueue(zk, PATH)
     await fill(worker, 3)
     for (const runningMax of [1, 2]) {
       await operator.setLimits({ runningMax })
@@ -253,7 +266,8 @@ test.each([
   { roles: 'web:crw one:cdr', setter: 'web', hasOption: true },
 ])('limits that would stop a worker are refused: %j', async ({ roles, setter, hasOption }) => {
   await using world = await World.start({ 'acl.inherit': '/' })
-  const [zk, acl] = [await world.client(loginOf(setter)), aclOf(roles)]
+  const zk = await world.client(loginOf(setter))
+  const acl = aclOf(roles)
   await zk.create('/app', '', { acl })
   await zk.create(PATH)
   const queue = new FifoQueue(zk, PATH, hasOption ? { acl } : {})
@@ -284,7 +298,8 @@ test.each([
 
 fallbackTest('a worker that may not read the limits takes no job, and names the node', async () => {
   await using world = await World.start()
-  const [zk, worker] = [await world.client(OWNER), new FifoQueue(await world.client(), PATH)]
+  const zk = await world.client(OWNER)
+  const worker = new FifoQueue(await world.client(), PATH)
   await fill(worker, 2)
   await new FifoQueue(zk, PATH).setLimits({ runningMax: 1 })
   await zk.setAcl(LIMITS, CREATOR_ALL_ACL)
@@ -295,7 +310,8 @@ fallbackTest('a worker that may not read the limits takes no job, and names the 
 
 leaderTest('a worker that may not read the limits obeys them', async () => {
   await using world = await World.start()
-  const [zk, stranger] = [await world.client(OWNER), await world.client()]
+  const zk = await world.client(OWNER)
+  const stranger = await world.client()
   const worker = new FifoQueue(stranger, PATH)
   await fill(worker, 3)
   await new FifoQueue(zk, PATH).setLimits({ runningMax: 1, rate: { count: 2, windowMs: HOUR_MS } })

@@ -10,7 +10,8 @@ const OWNER = { auth: [{ scheme: 'digest', auth: 'app:secret' }] }
 
 /** Returns a function that counts the client's finished reads of the pause. A member reads it for each look. */
 function countReads(zk: ZooKeeper): () => number {
-  const [{ mock }, looks] = [vi.spyOn(zk, 'exists'), recordLooks(zk)]
+  const { mock } = vi.spyOn(zk, 'exists')
+  const looks = recordLooks(zk)
   return () =>
     looks().length +
     mock.calls.filter(([path], index) => path === PAUSE && mock.settledResults[index]?.type === 'fulfilled').length
@@ -19,7 +20,9 @@ function countReads(zk: ZooKeeper): () => number {
 test.each([FifoQueue, PriorityQueue, DelayQueue])('a pause stops take and poll, and nothing else: %o', async (Queue) => {
   await using world = await World.start()
   const zk = await world.client()
-  const [queue, producer, operator] = [new Queue(zk, PATH), new FifoQueue(zk, PATH), new Queue(await world.client(), PATH)]
+  const queue = new Queue(zk, PATH)
+  const producer = new FifoQueue(zk, PATH)
+  const operator = new Queue(await world.client(), PATH)
   for (const job of 'abcd') await producer.put(job)
   for (const _ of 'abc') await (await queue.take()).fail()
   const running = await queue.take()
@@ -51,7 +54,9 @@ test.each(['connection', 'session'])('a worker obeys a pause that began while it
   await using world = await World.start()
   const zk = await world.proxied({ renewSession: true, logger: silentLogger })
   const operator = new FifoQueue(await world.client(), PATH, { codec: textCodec })
-  const [stop, done, reads] = [new AbortController(), [] as string[], countReads(zk)]
+  const stop = new AbortController()
+  const done = [] as string[]
+  const reads = countReads(zk)
   const processing = new FifoQueue(zk, PATH, { codec: textCodec }).process((job) => done.push(job), { signal: stop.signal })
   await operator.put('before')
   await until(async () => (await operator.size()) === 0)
@@ -101,7 +106,8 @@ test('a busy worker finishes its job and claims no other', async () => {
   await using world = await World.start()
   const queue = new FifoQueue(await world.client(), PATH)
   for (const job of 'ab') await queue.put(job)
-  const [stop, finish] = [new AbortController(), latch()]
+  const stop = new AbortController()
+  const finish = latch()
   const handler = vi.fn(() => finish.opened)
   const processing = queue.process(handler, { signal: stop.signal })
   await until(() => handler.mock.calls.length === 1)
@@ -140,7 +146,8 @@ fallbackTest('queue objects share one read of the pause, and its watch ends by i
 
 test('a repeated resume does not end a newer pause', async () => {
   await using world = await World.start()
-  const [queue, rival] = [new FifoQueue(await world.proxied(), PATH), new FifoQueue(await world.client(), PATH)]
+  const queue = new FifoQueue(await world.proxied(), PATH)
+  const rival = new FifoQueue(await world.client(), PATH)
   await queue.pause()
   const losing = world.proxy.loseReplyTo(Opcode.delete).then(async () => {
     world.proxy.block()
@@ -155,7 +162,8 @@ test.each(['exists', 'is missing'])(
   'without the option acl, the pause of a protected queue that %s is protected',
   async (state) => {
     await using world = await World.start()
-    const [zk, stranger] = [await world.client(OWNER), await world.client()]
+    const zk = await world.client(OWNER)
+    const stranger = await world.client()
     await zk.create('/app', '', { acl: CREATOR_ALL_ACL })
     if (state === 'exists') await new FifoQueue(zk, PATH, { acl: CREATOR_ALL_ACL }).put('job')
     await expect(new FifoQueue(stranger, PATH).pause()).rejects.toMatchObject({ code: 'NO_AUTH' })

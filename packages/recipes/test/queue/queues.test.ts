@@ -1,9 +1,9 @@
 import { CREATOR_ALL_ACL, decodeText, OPEN_ACL, Perm, type ZooKeeper } from '@tskeeper/client'
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
+import { compareJobs, entryPrefix, parseJobName } from '@tskeeper/protocol/layouts'
 import * as fc from 'fast-check'
 import { expect, vi } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue, type TakenEntry, type TakeSide } from '../../src/index.ts'
-import { compareEntries, entryNamePrefix, parseEntryName } from '../../src/queue/entry-name.ts'
 import { byRoute, idleTake, test } from '../support/queue-routes.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
@@ -43,8 +43,10 @@ test('entries come out in the order in which they went in, and stay until they a
 
 test('waiting consumers get new entries in the order in which they called take', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
-  const [queue, far] = [new FifoQueue(zk, PATH), new FifoQueue(other, PATH)]
+  const zk = await world.client()
+  const other = await world.client()
+  const queue = new FifoQueue(zk, PATH)
+  const far = new FifoQueue(other, PATH)
   const order: string[] = []
   const waiting: Promise<TakenEntry>[] = []
   for (const [index, client] of [zk, other, zk].entries()) {
@@ -63,7 +65,8 @@ test('waiting consumers get new entries in the order in which they called take',
 
 test('if a consumer loses its session, another gets its entry and the first cannot acknowledge it', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client({ renewSession: true })]
+  const zk = await world.client()
+  const other = await world.client({ renewSession: true })
   const queue = new FifoQueue(zk, PATH)
   await queue.put('work')
   const late = await new FifoQueue(other, PATH).take()
@@ -94,7 +97,8 @@ test('a put whose reply is lost adds the entry once and returns its path', async
 
 test('an entry that is consumed before its producer can look for it is not added again', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.proxied(), await world.client()]
+  const zk = await world.proxied()
+  const other = await world.client()
   const queue = new FifoQueue(zk, PATH)
   await queue.put('first')
   const lost = world.proxy.loseReplyTo(Opcode.multi)
@@ -112,7 +116,8 @@ test('an entry that is consumed before its producer can look for it is not added
 test('with retryWrites, put returns the path of an entry that was consumed while its reply was lost', async () => {
   // The settings select our server, because Apache's cannot repeat a reply.
   await using world = await World.start({})
-  const [zk, other] = [await world.proxied({ retryWrites: true }), await world.client()]
+  const zk = await world.proxied({ retryWrites: true })
+  const other = await world.client()
   const queue = new FifoQueue(zk, PATH)
   await queue.put('first')
   const lost = world.proxy.loseReplyTo(Opcode.multi)
@@ -143,7 +148,8 @@ test('an entry whose request was lost is put on the next connection, and in the 
 
 test('an entry is found in the next session when the answer was lost with the session', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.proxied({ renewSession: true }), await world.client()]
+  const zk = await world.proxied({ renewSession: true })
+  const other = await world.client()
   const queue = new FifoQueue(zk, PATH)
   await queue.put('first')
   const lost = world.proxy.loseReplyTo(Opcode.multi)
@@ -160,7 +166,8 @@ test.each([true, false])(
   'put reports an unknown outcome if the reply is lost with the session and the entry is missing (renewSession %s)',
   async (renewSession) => {
     await using world = await World.start()
-    const [zk, other] = [await world.proxied({ renewSession }), await world.client()]
+    const zk = await world.proxied({ renewSession })
+    const other = await world.client()
     const queue = new FifoQueue(zk, PATH)
     await queue.put('first')
     const lost = world.proxy.loseReplyTo(Opcode.multi)
@@ -219,7 +226,8 @@ test('a put with a refused ACL does not fail puts with another ACL', async () =>
 
 test('a deleted receipt is recreated, and receipts disappear with their client', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const queue = new FifoQueue(zk, PATH)
   await queue.put('first')
   for (const name of await names(other, 'receipts')) await other.delete(`${PATH}/receipts/${name}`)
@@ -328,7 +336,8 @@ test('every entry is acknowledged in the end, although takers lose their session
 /** Aborts when the client's first read of the queue is in flight. Returns a function that counts its requests. */
 function abortDuringFirstRead(zk: ZooKeeper, stop: AbortController): () => number {
   const hooks = hooksOf(zk)
-  const [children, readQueue] = [zk.children.bind(zk), hooks.readQueue.bind(hooks)]
+  const children = zk.children.bind(zk)
+  const readQueue = hooks.readQueue.bind(hooks)
   let count = 0
   // The fallback lists the entries and the claims.
   const note = (): void => void (++count === byRoute({ leader: 1, fallback: 2 }) && queueMicrotask(() => stop.abort()))
@@ -410,17 +419,17 @@ test('a delayed entry is not taken early, and wakes a waiting consumer when it i
 })
 
 test('names of entries sort by rank and then by number, across the wrap of the number', () => {
-  const name = (rank: number, suffix: string): string => `_c_x-${entryNamePrefix(rank)}${suffix}`
+  const name = (rank: number, suffix: string): string => `_c_x-${entryPrefix(rank)}${suffix}`
   const sorted = [name(1, '2147483647'), name(1, '-2147483648'), name(2, '0000000000'), name(1_700_000_000_000, '0000000007')]
-  const parsed = sorted.toReversed().flatMap((text) => parseEntryName(text) ?? [])
-  expect(parsed.sort(compareEntries).map((entry) => entry.name)).toEqual(sorted)
-  expect(parseEntryName('entry-1-0000000001')).toBeNull()
+  const parsed = sorted.toReversed().flatMap((text) => parseJobName(text) ?? [])
+  expect(parsed.sort(compareJobs).map((entry) => entry.name)).toEqual(sorted)
+  expect(parseJobName('entry-1-0000000001')).toBeNull()
 })
 
 test('every rank is read back from a name', async () => {
   await fc.assert(
     fc.property(fc.integer({ min: 0, max: 10 ** 15 - 1 }), fc.nat({ max: 2_147_483_647 }), (rank, sequence) => {
-      const parsed = parseEntryName(`_c_u-${entryNamePrefix(rank)}${String(sequence).padStart(10, '0')}`)
+      const parsed = parseJobName(`_c_u-${entryPrefix(rank)}${String(sequence).padStart(10, '0')}`)
       expect(parsed).toMatchObject({ rank, sequence })
     }),
   )
@@ -428,7 +437,8 @@ test('every rank is read back from a name', async () => {
 
 test('after a put with an unknown outcome, a put whose request is lost still adds its entry', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.proxied(), await world.client()]
+  const zk = await world.proxied()
+  const other = await world.client()
   const queue = new FifoQueue(zk, PATH)
   await queue.put('first')
   const receipt = `${PATH}/receipts/${(await names(other, 'receipts'))[0]}`
@@ -450,7 +460,8 @@ test('put stores the bytes of the call, also if the program or its codec reuses 
   const zk = await world.client()
   const buffer = Buffer.alloc(1)
   const encode = (text: string) => buffer.fill(text)
-  const [plain, coded] = [new FifoQueue(zk, PATH), new FifoQueue(zk, PATH, { codec: { encode, decode: decodeText } })]
+  const plain = new FifoQueue(zk, PATH)
+  const coded = new FifoQueue(zk, PATH, { codec: { encode, decode: decodeText } })
   await Promise.all([plain.put(encode('a')), coded.put('b'), coded.put('c'), plain.put(encode('d'))])
   expect(await drain(plain)).toEqual(['a', 'b', 'c', 'd'])
 })
@@ -521,7 +532,8 @@ test('a take that is cancelled during a shared read leaves the head of the queue
   for (const job of ['first', 'second']) await queue.put(job)
   const stop = new AbortController()
   abortDuringFirstRead(zk, stop)
-  const [cancelled, taken] = [queue.take({ signal: stop.signal }), queue.take()]
+  const cancelled = queue.take({ signal: stop.signal })
+  const taken = queue.take()
   await expect(cancelled).rejects.toMatchObject({ code: 'ABORTED' })
   expect(textOf(await taken)).toBe('first')
 })

@@ -179,7 +179,8 @@ test.each([
 ])('a queue at its quota of %s can be paused, and drains after the pause', async (_, count, bytes) => {
   await using world = await limitedWorld(count, bytes)
   const zk = await world.client({ ...QUIET, name: 'worker' })
-  const [queue, added] = [new FifoQueue(zk, PATH), await fill(zk)]
+  const queue = new FifoQueue(zk, PATH)
+  const added = await fill(zk)
   await queue.pause()
   expect(await queue.poll()).toBeNull()
   await queue.resume()

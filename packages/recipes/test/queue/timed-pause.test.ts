@@ -22,7 +22,8 @@ test.each([0, 24 * HOUR_MS, -24 * HOUR_MS])(
   "a pause ends by the servers' clock, without its client: a skew of %i",
   async (offsetMs) => {
     await using world = await World.start()
-    const [zk, pauser] = [await skewed(world, offsetMs), await skewed(world, -offsetMs)]
+    const zk = await skewed(world, offsetMs)
+    const pauser = await skewed(world, -offsetMs)
     const queue = new FifoQueue(zk, PATH)
     await queue.put('job')
     await new FifoQueue(pauser, PATH).pause({ durationMs: 400 })

@@ -19,7 +19,8 @@ test.each(Object.entries(RUNS))('a %s starts no work if it is stopped in any ste
   const zk = await world.client()
   await zk.create(LOCK, '', { withParents: true })
   const hooks = hooksOf(zk)
-  const [children, wasAborted] = [hooks.watchChildren.bind(hooks), new Set<boolean>()]
+  const children = hooks.watchChildren.bind(hooks)
+  const wasAborted = new Set<boolean>()
   for (let steps = 0; steps < 60; steps++) {
     const stop = new AbortController()
     const stopAfter = (left: number): void => (left === 0 ? stop.abort() : queueMicrotask(() => stopAfter(left - 1)))

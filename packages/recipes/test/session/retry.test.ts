@@ -59,7 +59,8 @@ test('retries stop when the client has no further session', async () => {
 
 test('an aborted signal stops the retries at once, during an attempt or a delay', async () => {
   const timers = new ManualTime()
-  const [first, second] = [new AbortController(), new AbortController()]
+  const first = new AbortController()
+  const second = new AbortController()
   const attempting = retryInSession(manualClient(timers), first.signal, () => new Promise(() => undefined))
   first.abort(new RangeError('first'))
   await expect(attempting).rejects.toThrow('first')

@@ -35,7 +35,8 @@ test('a reader gets the last value before the series ends or fails', async () =>
 test('an aborted signal ends only its own reader', async () => {
   const latest = new LatestValue(1)
   const controller = new AbortController()
-  const [ended, going] = [latest.values(controller.signal), latest.values()]
+  const ended = latest.values(controller.signal)
+  const going = latest.values()
   await ended.next()
   await going.next()
   const last = ended.next()

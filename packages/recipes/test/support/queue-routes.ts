@@ -36,7 +36,8 @@ export function recordLooks(zk: ZooKeeper): () => Outlook[] {
 /** Calls `take` on a queue of `zk`, and resolves when the call has its place among the idle workers. */
 export async function idleTake(zk: ZooKeeper, queue: TakeSide & { path: string }): Promise<{ taking: Promise<TakenEntry> }> {
   const waiters = (): Promise<string[]> => zk.children(`${queue.path}/waiting`).catch(() => [])
-  const [before, looks] = [await waiters(), recordLooks(zk)]
+  const before = await waiters()
+  const looks = recordLooks(zk)
   const taking = queue.take()
   await until(
     async () =>

@@ -82,9 +82,11 @@ test('a write whose reply is lost with the session reports an unknown outcome', 
 
 test('a value is only replaced if it is still the one that was read', async () => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const options = { codec: textCodec, initial: 'a' }
-  const [mine, theirs] = [new AtomicValue(zk, PATH, options), new AtomicValue(other, PATH, options)]
+  const mine = new AtomicValue(zk, PATH, options)
+  const theirs = new AtomicValue(other, PATH, options)
   const { version } = await mine.get()
   expect(await theirs.compareAndSet(version, 'b')).toEqual({ value: 'b', version: version + 1 })
   expect(await mine.compareAndSet(version, 'c')).toBeNull()

@@ -170,7 +170,9 @@ export class RollingFile {
     this.lostLineCount = 0
   }
 
-  /** Writes the remaining lines synchronously and closes the file, but only after an opening or a rotation in progress. Then calls `done`. */
+  /**
+   * Writes the remaining lines synchronously and closes the file, but only after an opening or a rotation in progress. Then calls `done`.
+   */
   close(done: () => void = () => {}): void {
     if (this.isClosed) return done()
     this.onClosed = done

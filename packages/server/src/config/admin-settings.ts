@@ -88,7 +88,8 @@ export function readMetricsEndpoint(settings: Settings): MetricsEndpointSettings
 }
 
 function readMetricsPorts(settings: Settings, isEnabled: boolean): Pick<MetricsEndpointSettings, 'port' | 'secure'> {
-  const [plain, secure] = [settings.integer('metricsProvider.httpPort'), settings.integer('metricsProvider.httpsPort')]
+  const plain = settings.integer('metricsProvider.httpPort')
+  const secure = settings.integer('metricsProvider.httpsPort')
   // With an HTTPS port, plain HTTP is off unless its port is set explicitly.
   const port = plain < 0 || (secure >= 0 && !settings.isSet('metricsProvider.httpPort')) ? null : plain
   if (!isEnabled || secure < 0) {

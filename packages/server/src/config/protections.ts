@@ -31,7 +31,8 @@ export function isInForce(entry: ConfigEntry, wanted: string, actual: string): b
   if (values === 'TLS versions') return oldestTlsVersion(actual) >= oldestTlsVersion(wanted)
   // One port or password protects as well as another.
   if (type === 'port' || isSecret) return actual !== ''
-  const [asked, present] = [itemsOf(wanted), itemsOf(actual)]
+  const asked = itemsOf(wanted)
+  const present = itemsOf(actual)
   if (key === 'acl.inherit')
     return asked.every((path) => present.some((each) => each === '/' || `${path}/`.startsWith(`${each}/`)))
   // A client needs only one of the schemes, so fewer are stricter.

@@ -1,7 +1,8 @@
 // Limits how long the requests of clients keep a thread from its timers, its tasks and the other members.
 //
-// One chunk of input can hold thousands of requests, and the event loop reads up to 32 chunks from a socket before it reads the next socket.
-// So a connection may use the thread only for the time budget of one turn. It then yields to the other clients, and continues as a task.
+// One chunk of input can hold thousands of requests, and the event loop reads up to 32 chunks from a socket before it reads the next
+// socket. So a connection may use the thread only for the time budget of one turn. It then yields to the other clients, and continues as a
+// task.
 //
 // All connections together have a budget too, because libuv polls up to 48 times in a turn while 1,024 sockets are ready. Once the turn
 // is full, input is only buffered, and the connections are served in the order of their arrival. Their clients get no replies

@@ -187,7 +187,9 @@ export class JoinStatusReporter {
     )
   }
 
-  /** Null unless the members with data lack a list that empty ones have. The file `initialize` would not help, and could lose writes later. */
+  /**
+   * Null unless the members with data lack a list that empty ones have. The file `initialize` would not help, and could lose writes later.
+   */
   private listText(): string | null {
     const { guard } = this.deps.election().screening
     if (guard.listDisputes.length === 0) return null

@@ -501,8 +501,8 @@ export class Replica {
   }
 
   /**
-   * Truncates the log after `zxid`, and reloads the database if it has later transactions. Returns false if the files cannot reproduce the state at `zxid`. If
-   * this server never had that transaction, its data ends earlier, at `lastTransactionZxid`.
+   * Truncates the log after `zxid`, and reloads the database if it has later transactions. Returns false if the files cannot reproduce the
+   * state at `zxid`. If this server never had that transaction, its data ends earlier, at `lastTransactionZxid`.
    */
   async truncate(zxid: number): Promise<boolean> {
     this.integrityMonitor.checkFiles()

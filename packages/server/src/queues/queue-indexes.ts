@@ -10,7 +10,7 @@ import { namingNodes } from '../runtime/log-node-paths.ts'
 import { type EventLoop, Scheduler, TaskPriority } from '../runtime/scheduler.ts'
 import type { MemoryGuard } from '../writes/memory-guard.ts'
 import { type Directory, SCAN_MAX, ServedQueue } from './served-queue.ts'
-import { WorkerLine } from './worker-line.ts'
+import { WorkerWaitQueue } from './worker-wait-queue.ts'
 
 /** The approximate bytes of an empty index besides eight copies of its path, and of a name besides twice its length. */
 const QUEUE_BYTES = 8192
@@ -33,7 +33,7 @@ export interface QueueIndexesDeps {
 interface Use {
   readonly queue: ServedQueue
   /** For workers that read ranks as priorities, and as times. */
-  readonly lines: (WorkerLine | undefined)[]
+  readonly lines: (WorkerWaitQueue | undefined)[]
   usedMs: number
   /** The bytes that it counts as. 0 once it is dropped. */
   bytes: number
@@ -46,7 +46,7 @@ export class QueueIndexes implements TreeChangeListener {
   /** Directories are found by the hashes of their paths, because empty ones are deleted and created again. */
   private readonly byHash = new Map<number, readonly { readonly use: Use; readonly directory: Directory }[]>()
   private readonly refusedUntilMs = new Map<string, number>()
-  private readonly linesOf = new WeakMap<ClientConnection, Set<WorkerLine>>()
+  private readonly linesOf = new WeakMap<ClientConnection, Set<WorkerWaitQueue>>()
   private bytes = 0
   private sweeping: TimerHandle | null = null
 
@@ -60,7 +60,7 @@ export class QueueIndexes implements TreeChangeListener {
     return this.byPath.size
   }
 
-  /** The queue with this directory of entries, which exists and which the caller may read. Starts to build its index if there is none. */
+  /** The queue with this directory of jobs, which exists and which the caller may read. Starts to build its index if there is none. */
   open(entries: string): ServedQueue | 'building' | 'refused' {
     const { clock } = this.deps.runtime
     const use = this.byPath.get(entries) ?? this.begin(entries)
@@ -71,9 +71,9 @@ export class QueueIndexes implements TreeChangeListener {
   }
 
   /** The line of a queue that `open` has just returned, which the connection joins or leaves. */
-  lineOf(queue: ServedQueue, isRankTime: boolean, connection: ClientConnection): WorkerLine {
+  lineOf(queue: ServedQueue, isRankTime: boolean, connection: ClientConnection): WorkerWaitQueue {
     const { lines } = this.byPath.get(queue.paths.entries) as Use
-    const line = (lines[Number(isRankTime)] ??= new WorkerLine(queue, isRankTime, this.database.watches, this.deps.runtime))
+    const line = (lines[Number(isRankTime)] ??= new WorkerWaitQueue(queue, isRankTime, this.database.watches, this.deps.runtime))
     const own = this.linesOf.get(connection) ?? new Set()
     this.linesOf.set(connection, own)
     line.noteUser(connection, own)

@@ -36,7 +36,7 @@ const NO_OUTLOOK: Outlook = {
 /** A claim's bytes in a reply, besides its name and data. */
 const CLAIM_BYTES = 16 + NodeField.STAT_BYTES
 
-/** The claims of one transaction, and their entries. */
+/** The claims of one transaction, and their jobs. */
 interface Held {
   readonly czxid: number
   readonly names: string[]
@@ -97,7 +97,7 @@ function writeReply(tree: DataTree, reply: QueueReply<unknown>, held: Held, out:
   }
 }
 
-/** Stops at the first entry that does not fit or may not be read. The client reads the rest in the ordinary way, with the right errors. */
+/** Stops at the first job that does not fit or may not be read. The client reads the rest in the ordinary way, with the right errors. */
 function entriesOf(queue: ServedQueue, claims: readonly number[], isHidden: (node: number) => boolean, bytesMax: number): Held {
   const { nodes } = queue.tree
   const held: Held = { czxid: claims[0] === undefined ? 0 : nodes.getNumber(claims[0], NodeField.CZXID), names: [], entries: [] }
@@ -113,7 +113,7 @@ function entriesOf(queue: ServedQueue, claims: readonly number[], isHidden: (nod
   return held
 }
 
-/** Only the tree knows when an entry was created. */
+/** Only the tree knows when a job was created. */
 function page(queue: ServedQueue, query: JobQuery<'page'>, lastZxid: number, bytesMax: number): JobQueries['page']['answer'] {
   const { names, next } = answerQuery(queue.index, query, SCAN_MAX, bytesMax) as JobQueries['page']['answer']
   const zxid = query.zxid ?? lastZxid

@@ -5,25 +5,23 @@
 // index has only applied changes, so the prepared ones are kept beside it, and end with the leader's role.
 
 import { estimateMultiOps, type MultiContext, NodeField } from '@tskeeper/core'
-import {
-  ADMISSIONS_NODE,
-  ATTEMPT_NODE,
-  type EntryName,
-  keyPrefixOf,
-  LIMITS_NODE,
-  TIMED_PAUSE_NODE,
-} from '@tskeeper/protocol/layouts'
+import { ADMISSIONS_NODE, LIMITS_NODE, TIMED_PAUSE_NODE } from '@tskeeper/protocol/layouts'
 import {
   CLAIM_REQUEST_NAME,
+  CLAIMS_BYTES_MAX,
+  type ClaimOperation,
   chooseJobs,
+  claimBytesOf,
+  claimOperationsOf,
   encodeRateLog,
   endsWithQueueMarker,
-  JobIndex,
   MARKED_OPS_MAX,
   MARKERS_MAX,
   parseClaimRequest,
   QUEUE_BYTES_MAX,
   QUEUE_MARKER,
+  QUOTA_NODES_SPARED,
+  QUOTA_SHARES,
   type QueueSettings,
   roomOf,
 } from '@tskeeper/protocol/queues'
@@ -43,53 +41,13 @@ import {
   utf8Read,
   writeMultiRequest,
 } from '@tskeeper/protocol/server'
+import { duplicatePuts, Prepared } from './prepared-jobs.ts'
 import type { QueueIndexes } from './queue-indexes.ts'
 import { claimsPathOf, isEntriesPath, type ServedQueue } from './served-queue.ts'
 
-/** The size limit of a batch of claims, far below that of a transaction, and a claim's bytes besides its paths, ACL and data. */
-const CLAIMS_BYTES_MAX = 32 * 1024
-const CLAIM_BYTES = 160
-/** A transaction can exceed a count quota. So it uses only a share of the rest, and leaves the reserve that draining needs. */
-const QUOTA_SHARES = 16
-const QUOTA_RESERVE = 8
+/** The bytes of an operation in a request, or of a job in a reply, apart from names and data. */
+const OVERHEAD_BYTES = 160
 const NO_DATA = new Uint8Array(0)
-
-/** What has been prepared for a queue, and may not be applied yet. */
-class Prepared {
-  /** The zxid of each entry's last change, and those of the entries that will be free, or have a key. */
-  readonly names = new Map<string, number>()
-  readonly index = new JobIndex()
-  /** The last write of the admissions that a rewrite has made. The pending view has no data. */
-  log: (NonNullable<QueueSettings['log']> & { readonly zxid: number }) | null = null
-  private seenZxid = 0
-
-  catchUp(queue: ServedQueue, changes: MultiContext, appliedZxid: number): void {
-    const { names } = this
-    const changed = new Set<string>()
-    for (const [name, zxid] of names) if (zxid <= appliedZxid && names.delete(name)) this.update(name, false, false)
-    changes.view.visitChanges(Math.max(this.seenZxid, appliedZxid), (node, zxid) => {
-      const directory = DIRECTORIES.find((each) => queue.tree.nodes.startsWith(node, queue.prefixes[each]))
-      const name = directory === undefined ? '/' : queue.nameOf(directory, node)
-      if (name.includes('/')) return
-      names.set(name, Math.max(zxid, names.get(name) ?? 0))
-      changed.add(name)
-    })
-    for (const name of changed) {
-      const isClaimed = queue.find(changes, 'claims', name) !== 0
-      const isNeeded = (!isClaimed || keyPrefixOf(name) !== null) && queue.find(changes, 'entries', name) !== 0
-      this.update(name, isNeeded, isNeeded && isClaimed)
-    }
-    this.seenZxid = changes.zxid - 1
-  }
-
-  private update(name: string, isKept: boolean, isClaimed: boolean): void {
-    if (!isKept) this.index.delete(name)
-    this.index.setClaim(name, isClaimed)
-    if (isKept) this.index.add(name)
-  }
-}
-
-const DIRECTORIES = ['entries', 'claims'] as const
 
 /** For each operation that does not stay as it is, the operations that take its place. */
 type Replacements = Map<MultiPart, readonly MultiPart[]>
@@ -112,7 +70,7 @@ export class QueueRewriter {
     const replacements: Replacements = new Map()
     for (const path of paths) this.replaceFor(path, parts, changes, replacements)
     const rewritten = parts.flatMap((part) => replacements.get(part) ?? part)
-    const out = new ByteWriter(input.remaining() + CLAIM_BYTES * rewritten.length)
+    const out = new ByteWriter(input.remaining() + OVERHEAD_BYTES * rewritten.length)
     writeMultiRequest(out, rewritten)
     return new ByteReader(out.written())
   }
@@ -123,7 +81,7 @@ export class QueueRewriter {
     return count > 0 && count <= MARKED_OPS_MAX
   }
 
-  /** Adds the replacements for the operations of one queue. `path` is its directory of entries. */
+  /** Adds the replacements for the operations of one queue. `path` is its directory of jobs. */
   private replaceFor(path: string, parts: readonly MultiPart[], changes: MultiContext, replacements: Replacements): void {
     const claimsPath = claimsPathOf(path)
     const claimPath = `${claimsPath}/${CLAIM_REQUEST_NAME}`
@@ -161,29 +119,26 @@ export class QueueRewriter {
     if (settings === null) return []
     const room = roomOf(settings)
     let count = Math.min(request.terms.count, room.count)
-    while (count > 1 && tree.quotas.check(`${paths.claims}/`, 0, QUOTA_SHARES * count + QUOTA_RESERVE).code !== ErrorCode.OK)
+    while (count > 1 && tree.quotas.check(`${paths.claims}/`, 0, QUOTA_SHARES * count + QUOTA_NODES_SPARED).code !== ErrorCode.OK)
       count >>= 1
     const mark = utf8Bytes(request.text)
-    const ownBytes = (acl ?? []).reduce((sum, { id }) => sum + 32 + (id?.length ?? 0), CLAIM_BYTES + mark.length)
     const parts: MultiPart[] = []
-    let [claimCount, claimBytes, dataBytes] = [0, 0, 0]
+    let claimCount = 0
+    let claimBytes = 0
+    let dataBytes = 0
     for (const { name } of chooseJobs(queue.known(changes, prepared), { count }, request.terms).jobs) {
-      const [path, entry] = [`${paths.entries}/${name}`, queue.find(changes, 'entries', name)]
+      const path = `${paths.entries}/${name}`
+      const entry = queue.find(changes, 'entries', name)
       // A wrong index must not stop the server.
       if (entry === 0) continue
-      claimBytes += ownBytes + 3 * path.length
-      // One reply should carry all entries.
-      dataBytes += tree.nodes.getInt(entry, NodeField.DATA_LENGTH) + CLAIM_BYTES + name.length
+      claimBytes += claimBytesOf(path.length, mark.length, acl ?? [])
+      // One reply should carry all jobs.
+      dataBytes += tree.nodes.getInt(entry, NodeField.DATA_LENGTH) + OVERHEAD_BYTES + name.length
       if (claimCount > 0 && (claimBytes > CLAIMS_BYTES_MAX || dataBytes > QUEUE_BYTES_MAX)) break
       claimCount++
-      parts.push({ op: Op.create, request: { path: `${paths.claims}/${name}`, data: mark, acl, flags: CreateMode.ephemeral } })
-      const child = `${path}/${ATTEMPT_NODE}`
-      if (!changes.isAllowed(entry, Perm.create) || !changes.isAllowed(entry, Perm.delete)) parts.push(checkOf(path, -1))
-      else
-        parts.push(
-          { op: Op.create, request: { path: child, data: NO_DATA, acl: OPEN_ACL, flags: CreateMode.persistent } },
-          { op: Op.delete, request: { path: child, version: -1 } },
-        )
+      const isCounted = changes.isAllowed(entry, Perm.create) && changes.isAllowed(entry, Perm.delete)
+      for (const operation of claimOperationsOf(path, `${paths.claims}/${name}`, isCounted))
+        parts.push(partOf(operation, mark, acl))
     }
     const { timedPause, limits, log, nowMs } = settings
     if (timedPause !== undefined && claimCount > 0) parts.push(...deletionOfPause(queue, changes))
@@ -233,36 +188,25 @@ function pathOf({ request }: MultiPart): string {
   return request.path ?? ''
 }
 
-/** The creates of jobs whose keys are taken, by a job in the queue or by an earlier create of the multi. */
-function duplicatePuts(queue: ServedQueue, prepared: Prepared, parts: readonly MultiPart[]): MultiPart[] {
-  const prefix = `${queue.paths.entries}/`
-  const deletedNames = new Set<string>()
-  const addedKeys = new Set<string>()
-  const duplicates: MultiPart[] = []
-  // A job may put its own key in the transaction that finishes it.
-  const stays = ({ name }: EntryName): boolean => !deletedNames.has(name)
-  const isTaken = (key: string): boolean =>
-    addedKeys.has(key) ||
-    Iterator.from(prepared.index.withKey(key)).some(stays) ||
-    Iterator.from(queue.index.withKey(key)).some((entry) => !prepared.names.has(entry.name) && stays(entry))
-  for (const part of parts) {
-    if (!pathOf(part).startsWith(prefix)) continue
-    const name = pathOf(part).slice(prefix.length)
-    if (part.op === Op.delete) deletedNames.add(name)
-    const key = part.op === Op.create ? keyPrefixOf(name) : null
-    if (key === null) continue
-    if (isTaken(key)) duplicates.push(part)
-    addedKeys.add(key)
-  }
-  return duplicates
-}
-
 /** The node of a pause that is over would keep the empty queue from being deleted. It stays if the worker may not delete it. */
 function deletionOfPause(queue: ServedQueue, changes: MultiContext): MultiPart[] {
   const { view, bytes } = queue.prefixes.queue
   const hasChildren = queue.tree.nodes.getInt(queue.find(changes, 'queue', TIMED_PAUSE_NODE), NodeField.CHILD_COUNT) > 0
   if (hasChildren || !changes.isAllowed(changes.findNode(view, 0, bytes.length - 1), Perm.delete)) return []
   return [{ op: Op.delete, request: { path: `${queue.paths.queue}/${TIMED_PAUSE_NODE}`, version: -1 } }]
+}
+
+function partOf({ type, path }: ClaimOperation, mark: Uint8Array, acl: CreateRequest['acl']): MultiPart {
+  switch (type) {
+    case 'claim':
+      return { op: Op.create, request: { path, data: mark, acl, flags: CreateMode.ephemeral } }
+    case 'create':
+      return { op: Op.create, request: { path, data: NO_DATA, acl: OPEN_ACL, flags: CreateMode.persistent } }
+    case 'delete':
+      return { op: Op.delete, request: { path, version: -1 } }
+    case 'check':
+      return checkOf(path, -1)
+  }
 }
 
 function checkOf(path: string, version: number): MultiPart {

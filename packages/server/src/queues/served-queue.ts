@@ -15,7 +15,7 @@ import {
 import { JobIndex, type KnownQueue, type QueueSettings } from '@tskeeper/protocol/queues'
 import { ByteWriter, utf8Bytes, utf8Read, validatePath } from '@tskeeper/protocol/server'
 
-/** The most entries that a request visits in one list of the index. */
+/** The most jobs that a request visits in one list of the index. */
 export const SCAN_MAX = 4096
 /** Indexing a name takes about as long as visiting this many nodes. */
 const NAME_COST = 32
@@ -40,7 +40,7 @@ export class ServedQueue implements NodeFinder {
   /** False until the index is whole. A missing name would strand a job, or double a key. */
   isReady = false
 
-  /** `entries` is the path of the directory of entries. */
+  /** `entries` is the path of the directory of jobs. */
   constructor(tree: DataTree, entries: string) {
     const queue = entries.slice(0, -ENTRIES_DIRECTORY.length - 1)
     const claims = claimsPathOf(entries)
@@ -110,7 +110,8 @@ export class ServedQueue implements NodeFinder {
     const dataOf = (node: number): Uint8Array =>
       (nodes.getInt(node, NodeField.DATA_LENGTH) <= SETTING_BYTES_MAX && this.tree.data(node)) || new Uint8Array(0)
     const textOf = (node: number): string => ((data) => utf8Read(data, 0, data.length))(dataOf(node))
-    const [stored, timed] = [this.find(this, 'queue', LIMITS_NODE), this.find(this, 'queue', TIMED_PAUSE_NODE)]
+    const stored = this.find(this, 'queue', LIMITS_NODE)
+    const timed = this.find(this, 'queue', TIMED_PAUSE_NODE)
     const limits = stored === 0 ? null : parseLimits(textOf(stored))
     const claims = limits === null ? 0 : this.find(finder, 'queue', CLAIMS_DIRECTORY)
     const log = limits === null ? 0 : this.find(this, 'queue', ADMISSIONS_NODE)
@@ -129,7 +130,7 @@ export class ServedQueue implements NodeFinder {
   }
 }
 
-/** Whether a path can be a queue's directory of entries. */
+/** Whether a path can be a queue's directory of jobs. */
 export function isEntriesPath(path: string): boolean {
   return path.endsWith(`/${ENTRIES_DIRECTORY}`) && path.lastIndexOf('/') > 0 && validatePath(path) === null
 }

@@ -57,7 +57,9 @@ export class LongTransactionGate {
     return pathLength >= 0 && restLength >= 0 && !transaction.touches(frames, pathStart, pathLength)
   }
 
-  /** Resumes the waiting connections if the transaction has ended. The first ones resume now, before another transaction can close the gate. */
+  /**
+   * Resumes the waiting connections if the transaction has ended. The first ones resume now, before another transaction can close the gate.
+   */
   open(): void {
     if (this.waiting.size === 0 || this.isClosed || this.task?.isActive) return
     this.task = this.scheduler.run(this.releaseRest(), TaskPriority.HIGH)

@@ -43,7 +43,9 @@ export class WatchResumption {
     database.recent.settle(database.lastZxid)
   }
 
-  /** Writes the outcomes of the session's unanswered writes and the request limit, if the valid setWatches record at `input` asks for them. */
+  /**
+   * Writes the outcomes of the session's unanswered writes and the request limit, if the valid setWatches record at `input` asks for them.
+   */
   writeOutcomes(connection: ClientConnection, input: ByteReader, out: ByteWriter): void {
     const { session, identities } = connection
     const since = decodeResumePoint(input.readLong())

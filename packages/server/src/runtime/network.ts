@@ -89,8 +89,8 @@ export interface DescriptorCeiling {
 }
 
 /**
- * Clients probe a silent server with connections that close without a byte. So a new connection counts against the limits only from its first
- * byte, or after this time.
+ * Clients probe a silent server with connections that close without a byte. So a new connection counts against the limits only from its
+ * first byte, or after this time.
  */
 export const PROBE_GRACE_MS = 1000
 /** No limit per address applies meanwhile, so the grace ends when this share of the clients' descriptors is in use. */

@@ -46,8 +46,8 @@ export interface RestoreTarget {
    */
   forwardToLeader(chunks: AsyncIterable<Uint8Array>, options: RestoreOptions): Promise<number> | null
   /**
-   * Replaces the server's database with this one, whose `lastZxid` is that of the backup. Calls `onInstalled` when the restore can no longer
-   * be undone, and settles when the server serves the new data. Throws `RestoreRefusedError`.
+   * Replaces the server's database with this one, whose `lastZxid` is that of the backup. Calls `onInstalled` when the restore can no
+   * longer be undone, and settles when the server serves the new data. Throws `RestoreRefusedError`.
    */
   replaceDatabase(database: Database, request: RestoreRequest, onInstalled: (restoredAt: number) => void): Promise<void>
 }

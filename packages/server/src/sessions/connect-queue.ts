@@ -222,7 +222,8 @@ export class ConnectQueue {
   /** Updates `fraction`, but only after `windowSize` local connects, because requests reach the log in bursts. */
   private measure(): void {
     const { sample } = this
-    const [local, all] = [this.window.doneCount, this.deps.connectCount()]
+    const local = this.window.doneCount
+    const all = this.deps.connectCount()
     if (sample === null || local - sample.local < this.windowSize) return
     // Cap the fraction at 1: `all` can be too low, because some leaders do not log session resumptions.
     this.fraction = Math.min((local - sample.local) / (all - sample.all), 1)

@@ -59,7 +59,10 @@ const BATCH_BYTES_MAX = 4 * 1024 * 1024
 const SLEEP_MS_MIN = 5
 /** The shortest time between two counts of the backlog during a pass. */
 const RECOUNT_MS_MIN = 1_000
-/** How long a container with a new value waits for its writer's pin. It exceeds the usual session timeouts, for the writer may have to reconnect. */
+/**
+ * How long a container with a new value waits for its writer's pin. It exceeds the usual session timeouts, for the writer may have to
+ * reconnect.
+ */
 const PIN_WAIT_MS = 60_000
 
 export class ContainerReaper {
@@ -83,7 +86,8 @@ export class ContainerReaper {
 
   private *reap(): TaskSteps {
     const { config, database, logger, metrics, runtime } = this.deps
-    let [leftCount, countedMs] = [populationOf(database.tree), runtime.clock.monotonicMs()]
+    let leftCount = populationOf(database.tree)
+    let countedMs = runtime.clock.monotonicMs()
     yield config.containerCheckIntervalMs
     for (;;) {
       const beganMs = runtime.clock.monotonicMs()
@@ -108,7 +112,8 @@ export class ContainerReaper {
     const searchedZxid = database.lastZxid
     let recountMs = this.recountTime(beganMs)
     let batch: Batch = { countMax: BATCH_MIN, population: populationOf(database.tree), beganMs, count: 0, bytes: 0 }
-    let [count, sleepMs] = [0, 0]
+    let count = 0
+    let sleepMs = 0
     let examined = 0
     for (const node of due) {
       if (++examined > batch.countMax / STEPS_PER_BATCH) {

@@ -51,7 +51,8 @@ export class LearnerLogMetrics {
     const nowMs = this.clock.monotonicMs()
     let total = 0
     for (let i = 0; i < sync.writeCount; i++) {
-      const [since, count] = [writtenMs[i] as number, counts[i] as number]
+      const since = writtenMs[i] as number
+      const count = counts[i] as number
       log.queueTimeMs.recordMany(sync.beganMs - since, count)
       log.queueAndFlushTimeMs.recordMany(nowMs - since, count)
       total += count

@@ -2,7 +2,7 @@
 //
 //   receive   the learner copies a proposal once, in the format of the log's file
 //   log       all proposals of a chunk go into the log with one write and one sync; then the learner acknowledges each of them
-//   apply     after the leader's commit, the commit stage applies the transaction; if it answers a forwarded request, the client gets its reply
+//   apply     after the leader's commit, the commit stage applies the transaction, and replies if it was a forwarded request
 
 import { type CommittedWindow, changeCountOf, type Database, type Steps } from '@tskeeper/core'
 import { asError, assert } from '@tskeeper/protocol/basics'

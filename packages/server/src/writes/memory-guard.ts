@@ -128,7 +128,10 @@ export class MemoryGuard implements MemoryHeadroom, RequestMemory {
     return false
   }
 
-  /** Like `takeAcl`, for the index of a queue. Clients can do without one, and no quota counts it, so indexes leave as much free as they take. */
+  /**
+   * Like `takeAcl`, for the index of a queue. Clients can do without one, and no quota counts it, so indexes leave as much free as they
+   * take.
+   */
   takeIndex(bytes: number, heldBytes: number): boolean {
     if (heldBytes + bytes > INDEX_HEAP_SHARE_MAX * this.heapLimitBytes) return false
     this.dataCredit -= bytes

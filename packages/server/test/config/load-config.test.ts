@@ -513,7 +513,8 @@ test.each([
 
 test('a comment in another encoding does not change which data directory is found', () => {
   const text = 'dataDir=/gr\xc3\xbcn\nclientPort=1\n# ge\xe4ndert\n'
-  const [written, misread] = [{ '/grün/version-2/log.1': '' }, { '/grÃ¼n/version-2/log.1': '' }]
+  const written = { '/grün/version-2/log.1': '' }
+  const misread = { '/grÃ¼n/version-2/log.1': '' }
   expect(load(text, { files: written }).config.dataDir).toBe('/grün')
   expect(load(text, { files: misread }).config.dataDir).toBe('/grÃ¼n')
   expect(load(text, { files: { ...misread, '/grün/version-2/other': '' } }).config.dataDir).toBe('/grÃ¼n')

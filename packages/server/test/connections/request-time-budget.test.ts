@@ -6,7 +6,8 @@ import { Scheduler, TaskPriority, type TaskSteps } from '../../src/runtime/sched
 
 /** Each request comes from another connection, and takes 1 ms. */
 function setUp(wait: 'enqueue' | 'resumeLater' = 'enqueue') {
-  const [clock, timers] = [new ManualClock(), new ManualTimers()]
+  const clock = new ManualClock()
+  const timers = new ManualTimers()
   const scheduler = Scheduler.of({ clock, timers })
   const share = new RequestTimeBudget(scheduler)
   const served: number[] = []

@@ -69,7 +69,8 @@ function hasData(files: FilesByName): boolean {
 
 /** Asserts that the running server has the beginning of at most one of the histories. Returns how many writes of each. */
 function expectOneHistory(running: StandaloneFixture, { site, source }: Scene): { own: number; other: number } {
-  const [own, other] = [running.served(site), source.prefix === site.prefix ? [] : running.served(source)]
+  const own = running.served(site)
+  const other = source.prefix === site.prefix ? [] : running.served(source)
   for (const numbers of [own, other]) expect(numbers).toEqual(numbers.map((_, index) => index))
   expect(own.length === 0 || other.length === 0).toBe(true)
   return { own: own.length, other: other.length }
@@ -179,7 +180,8 @@ async function siteWith(count: number, settings: Settings = {}, disk = new Memor
 }
 
 test('a backup that is copied into the emptied directory is reported as a digest mismatch', async () => {
-  const [site, backup] = [await siteWith(3), Object.assign(await siteWith(0), { prefix: 'other' })]
+  const site = await siteWith(3)
+  const backup = Object.assign(await siteWith(0), { prefix: 'other' })
   backup.write(30)
   await backup.server.stop()
   emptyDirectory(site.disk, DATA)
@@ -194,7 +196,8 @@ test('a backup that is copied into the emptied directory is reported as a digest
 
 test('a log without digests refuses no start, whether it overlaps the own files or continues them', async () => {
   const plain = { 'digest.enabled': 'false' }
-  const [site, backup] = [await siteWith(3), await siteWith(30, plain)]
+  const site = await siteWith(3)
+  const backup = await siteWith(30, plain)
   await backup.server.stop()
   emptyDirectory(site.disk, DATA)
   await site.pass(4000)
@@ -224,7 +227,8 @@ test('a fuzzy snapshot that does not fit its logs is reported, and refuses no st
   onTestFinished(() => spy.mockRestore())
   spy.mockImplementation(function (this: DatabaseRestorer, reader) {
     // The tree gets another first byte of data than the file has.
-    const [at, isBusy] = [reader.position + 4, reader.view.getInt32(reader.position) === 100]
+    const at = reader.position + 4
+    const isBusy = reader.view.getInt32(reader.position) === 100
     if (isBusy) reader.bytes[at] = 9
     restoreNode.call(this, reader)
     if (isBusy) reader.bytes[at] = 0
@@ -235,7 +239,8 @@ test('a fuzzy snapshot that does not fit its logs is reported, and refuses no st
 })
 
 test('digests that go wrong in the middle of a log refuse no start', async () => {
-  const [site, other] = [await siteWith(5), await siteWith(2)]
+  const site = await siteWith(5)
+  const other = await siteWith(2)
   Object.assign(other, { prefix: 'later', count: 0 }).write(9)
   for (const each of [site, other]) await each.server.stop()
   const [own, others] = [site, other].map(({ disk }) => entriesOf(disk.readFile(`${DATA}/log.1`)))
@@ -270,7 +275,8 @@ test.each(['/other', '/orphan'])(
 )
 
 test('a file that has a name which the server needs is quarantined, and stops nothing', async () => {
-  const [site, other] = [await siteWith(5), await siteWith(7)]
+  const site = await siteWith(5)
+  const other = await siteWith(7)
   const foreign = new Map([
     ['snapshot.6', Uint8Array.of(1, 2, 3)],
     ['log.7', other.disk.readFile(`${DATA}/log.1`)],
@@ -298,7 +304,8 @@ test("a log whose first entry a crash has torn is the server's own, and the next
 })
 
 test('a server without disk space for its tree acknowledges no write, deletes nothing, and saves it once there is space', async () => {
-  const [site, other] = [await siteWith(5, { 'autopurge.purgeInterval': 1 }), await siteWith(2)]
+  const site = await siteWith(5, { 'autopurge.purgeInterval': 1 })
+  const other = await siteWith(2)
   site.disk.makeDirectory('/data/set-aside/20200101-000000-restore/version-2')
   copyFiles(site.disk, '/data/set-aside/20200101-000000-restore/version-2', filesOf(other.disk, DATA))
   swapDirectory(site.disk, DATA, filesOf(other.disk, DATA))

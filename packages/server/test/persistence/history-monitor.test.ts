@@ -177,7 +177,8 @@ test.each(['nothing', 'a small disk', 'lost files'])(
       fc.property(fc.constantFrom(1, 33, 50, 500, 4000), fc.constantFrom(1, 10, 200), STEPS, async (treeMib, logMib, steps) => {
         const life = await lifeOf(0)
         const { disk } = life
-        const [snapshot, log] = [treeMib * MIB, logMib * MIB]
+        const snapshot = treeMib * MIB
+        const log = logMib * MIB
         disk.sizes = { snapshot, log, disk: (trouble === 'a small disk' ? 6 : 1000) * (snapshot + 1.5 * log) }
         for (const [index, step] of steps.entries()) {
           disk.growForNeededFiles()

@@ -172,7 +172,9 @@ export class QueueClient {
     const bytes = this.connection.takeBytes()
     for (const input = new ByteReader(bytes); input.remaining() > 0;) {
       const end = input.readInt() + input.position
-      const [xid, , err] = [input.readInt(), input.readNumber(), input.readInt()]
+      const xid = input.readInt()
+      input.readNumber() // zxid
+      const err = input.readInt()
       if (xid === EVENT_XID) this.#eventCount++
       else this.#replies.push({ err, body: new ByteReader(bytes.subarray(input.position, end)) })
       input.position = end

@@ -63,7 +63,8 @@ test('a missing queue reads as empty, and gets neither an index nor a line', asy
 
 test('a worker keeps its place while the emptied directory is gone, and nobody else gets one', async () => {
   const server = await VirtualServer.start({})
-  const [worker, stranger] = [fillQueue(server), new QueueClient(server)]
+  const worker = fillQueue(server)
+  const stranger = new QueueClient(server)
   worker.look({ waits: true })
   worker.write(remove(ENTRIES))
   expect([stranger.read(lookOf({ waits: true })), server.metric('watch_count')]).toMatchObject([{ isMissing: true }, 1])
@@ -96,7 +97,8 @@ test('until the index is whole, reads, claims and keyed puts are told to come ag
   const server = await VirtualServer.startSliced()
   const client = fillQueue(server, [...namesUpTo(3_000), nameOf(3_000, 'key')])
   const keyedPut = [put(nameOf(3_001, 'key')), marker()]
-  const [reader, ...writers] = [client, new QueueClient(server), new QueueClient(server)]
+  const reader = client
+  const writers = [new QueueClient(server), new QueueClient(server)]
   reader.connection.send(queueRead(SIZE), queueRead(lookOf()), existsRequest(1, '/q'))
   for (const [index, parts] of [claimOf(), keyedPut].entries()) writers[index]?.connection.send(multiRequest(parts))
   server.settle()
@@ -113,15 +115,18 @@ test.each(['jobs come and go', 'the directories are replaced'])(
   'an index that is built in slices is right if %s meanwhile',
   async (event) => {
     const limits = { ...DEFAULT_SCHEDULER_LIMITS, sliceNodes: 32, stepsPerTurn: 4 }
-    const [server, draw] = [await VirtualServer.start({}, 0, undefined, undefined, limits), seededDraws()]
-    const [names, isReplaced] = [namesUpTo(600), event === 'the directories are replaced']
+    const server = await VirtualServer.start({}, 0, undefined, undefined, limits)
+    const draw = seededDraws()
+    const names = namesUpTo(600)
+    const isReplaced = event === 'the directories are replaced'
     const client = fillQueue(server, names)
     const claimed = names.slice(0, 20).map((name) => `${CLAIMS}/${name}`)
     client.write(...claimed.map((path) => create(path)))
     // The replacement begins when the build is in the middle of the entries.
     const removals = [...claimed, ...names.map((name) => `${ENTRIES}/${name}`), ENTRIES, CLAIMS].map(remove)
     const replacement = [...removals, create(CLAIMS), create(ENTRIES), put(nameOf(900))].map((part) => multiRequest([part]))
-    const [reader, answers] = [new QueueClient(server), [] as unknown[]]
+    const reader = new QueueClient(server)
+    const answers = [] as unknown[]
     for (let turn = 0; typeof answers.at(-1) !== 'number'; turn++) {
       reader.connection.send(queueRead(SIZE))
       const path = `${draw() < 0.5 ? ENTRIES : CLAIMS}/${nameOf(Math.floor(draw() * 700))}`
@@ -132,14 +137,16 @@ test.each(['jobs come and go', 'the directories are replaced'])(
     }
     server.settle()
     reader.takeReplies()
-    const [entries, claims] = [reader.children(ENTRIES), reader.children(CLAIMS)]
+    const entries = reader.children(ENTRIES)
+    const claims = reader.children(CLAIMS)
     expect([answers.length > 12, entries.length === 1]).toEqual([true, isReplaced])
     expect([listed(reader, 'all'), listed(reader, 'running')]).toEqual([entries, entries.filter((name) => claims.includes(name))])
   },
 )
 
 test('an unused index is dropped and built anew, but not while a worker waits', async () => {
-  const [server, indexCount] = [await VirtualServer.start(LONG_SESSIONS), countIndexes()]
+  const server = await VirtualServer.start(LONG_SESSIONS)
+  const indexCount = countIndexes()
   const client = fillQueue(server)
   for (let minute = 0; minute < 6; minute++) {
     expect([indexCount(), client.read(SIZE)]).toEqual([Math.sign(minute), 0])
@@ -161,8 +168,11 @@ test.each(['while it is built', 'when the queue grows'])(
   'an index that outgrows its memory %s is refused for a minute',
   async (when) => {
     const meter = { ...fakeMemoryMeter(() => 100 * MIB), heapLimitBytes: () => MIB }
-    const [server, indexCount] = [await VirtualServer.start(LONG_SESSIONS, 0, undefined, meter), countIndexes()]
-    const [client, worker, names] = [fillQueue(server), new QueueClient(server), namesUpTo(1_500)]
+    const server = await VirtualServer.start(LONG_SESSIONS, 0, undefined, meter)
+    const indexCount = countIndexes()
+    const client = fillQueue(server)
+    const worker = new QueueClient(server)
+    const names = namesUpTo(1_500)
     client.write(create('/q/_tskeeper_paused'))
     if (when === 'when the queue grows') worker.look({ waits: true })
     for (const name of names) client.write(put(name))
@@ -202,7 +212,8 @@ test.each(['a'.repeat(3_000), '队'.repeat(1_000)])(
     // Beside the reserve and the guard's margin, 8 MiB are free.
     const reading = { usedBytes: 24 * MIB, limitBytes: 64 * MIB, limitedBy: 'memoryLimit' } as const
     const meter = { read: () => reading, heapLimitBytes: () => 4096 * MIB }
-    const [client, indexCount] = [fillQueue(await VirtualServer.start(LONG_SESSIONS, 0, undefined, meter)), countIndexes()]
+    const client = fillQueue(await VirtualServer.start(LONG_SESSIONS, 0, undefined, meter))
+    const indexCount = countIndexes()
     for (let count = 0; count < 500; count++) {
       client.write(create(`/${prefix}${count}`), create(`/${prefix}${count}/entries`))
       client.read(SIZE, `/${prefix}${count}/entries`)

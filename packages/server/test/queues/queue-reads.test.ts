@@ -43,7 +43,8 @@ function heldData(client: QueueClient, mark: string, bytesMax?: number): string[
 
 test("a look returns the data of its session's newest claims only, as far as it may read them and they fit", async () => {
   const server = await VirtualServer.start({})
-  const [client, other] = [fillQueue(server), new QueueClient(server)]
+  const client = fillQueue(server)
+  const other = new QueueClient(server)
   const texts = ['older', 'a', 'b'.repeat(1_000), 'c']
   client.write(...texts.map((text, index) => put(nameOf(index), text)))
   for (const count of [1, 3]) client.claim({ count })
@@ -75,7 +76,8 @@ test('an I/O thread leaves the read of a queue to the main thread', async () => 
 test('a read does not see half of a long transaction, although that leaves the directory of entries alone', async () => {
   const server = await VirtualServer.startSliced()
   const names = namesUpTo(3_000)
-  const [writer, reader] = [fillQueue(server, names), new QueueClient(server)]
+  const writer = fillQueue(server, names)
+  const reader = new QueueClient(server)
   const count = { kind: 'count', nowMs: 0, isRankTime: false } as const
   reader.read(count)
   using applying = vi.spyOn(Database.prototype, 'applyInSteps')
@@ -166,7 +168,8 @@ test('a request with corrupt or missing bytes gets a reply or loses its connecti
   const property = fc.property(requests, damage, fc.option(fc.nat(), { freq: 2 }), (request, bytes, length) => {
     // The xid and the opcode stay.
     const offsetOf = (number: number): number => 8 + (number % (request.length - 8))
-    const [client, payload] = [new QueueClient(server), request.slice()]
+    const client = new QueueClient(server)
+    const payload = request.slice()
     for (const [at, byte] of bytes) payload[offsetOf(at)] = byte
     client.connection.send(length === null ? payload : payload.subarray(0, offsetOf(length)))
     server.settle()

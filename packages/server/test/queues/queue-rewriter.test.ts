@@ -23,7 +23,9 @@ import {
   remove,
 } from './queue-client.ts'
 
-const [LIMITS, ADMISSIONS, PAUSE] = [`/q/${LIMITS_NODE}`, `/q/${ADMISSIONS_NODE}`, `/q/${PAUSE_NODE}`]
+const LIMITS = `/q/${LIMITS_NODE}`
+const ADMISSIONS = `/q/${ADMISSIONS_NODE}`
+const PAUSE = `/q/${PAUSE_NODE}`
 const HOUR_MS = 3_600_000
 const claimPath = (sequence: number): string => `${CLAIMS}/${nameOf(sequence)}`
 const entryPath = (sequence: number, key?: string): string => `${ENTRIES}/${nameOf(sequence, key)}`
@@ -60,7 +62,8 @@ test.each<[string, MultiPart[], string[]]>([
 
 test('with a maximum of one, the job of a session that is ending comes first', async () => {
   const server = await VirtualServer.start({})
-  const [client, dying] = [fillQueue(server, namesUpTo(3)), new QueueClient(server)]
+  const client = fillQueue(server, namesUpTo(3))
+  const dying = new QueueClient(server)
   client.write(...limit({ runningMax: 1 }))
   dying.claim()
   dying.connection.send(bareRequest(2, Op.closeSession))

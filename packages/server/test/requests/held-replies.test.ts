@@ -4,7 +4,8 @@ import { createRequest, existsRequest, setDataRequest, type VirtualClient, Virtu
 /** A server with `count` writes that wait for a stalled disk, and a connected client. */
 async function serverWithWrites(count: number): Promise<{ server: VirtualServer; client: VirtualClient }> {
   const server = await VirtualServer.start({})
-  const [writer, client] = [server.connect(), server.connect()]
+  const writer = server.connect()
+  const client = server.connect()
   writer.send(createRequest(0, '/n'))
   server.settle()
   server.isDiskHeld = true

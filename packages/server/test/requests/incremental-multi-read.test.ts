@@ -143,7 +143,8 @@ test.each([
 test('a multiRead whose client has disconnected adds no work to later writes', async () => {
   const early = vi.spyOn(IncrementalMultiRead.prototype, 'beforeChange')
   const server = await VirtualServer.startSliced()
-  const [reader, writer] = [server.connect(), server.connect()]
+  const reader = server.connect()
+  const writer = server.connect()
   const ops = LEAVES.map((path) => ({ op: Op.getData, request: { path, watch: false } }))
   reader.send(request(Op.multiRead, (out) => writeMultiRequest(out, ops)))
   reader.cut()

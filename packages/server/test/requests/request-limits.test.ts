@@ -52,7 +52,8 @@ test('requests above the limit wait, and are then handled in order', async () =>
 
 test('while the limit is reached, no request is handled, not even a read, but four-letter words are answered', async () => {
   const server = await startWithNode({ requestThrottleLimit: 2 })
-  const [writer, reader] = [server.connect(), server.connect()]
+  const writer = server.connect()
+  const reader = server.connect()
   server.isDiskHeld = true
   writer.send(...setDatas(1, 2))
   reader.send(existsRequest(1, '/a'))
@@ -89,7 +90,8 @@ test('reads that wait for writes count as in progress', async () => {
 
 test('throttled connections take turns, so a busy client does not starve the others', async () => {
   const server = await startWithNode({ requestThrottleLimit: 4 })
-  const [greedy, modest] = [server.connect(), server.connect()]
+  const greedy = server.connect()
+  const modest = server.connect()
   server.isDiskHeld = true
   greedy.send(...setDatas(1, 40))
   modest.send(setDataRequest(1, '/a'))
@@ -151,7 +153,8 @@ test('requests that were throttled for longer than the session timeout are dropp
       minSessionTimeout: 50,
       maxSessionTimeout: 50,
     })
-    const [writer, client] = [server.connect(), server.connect()]
+    const writer = server.connect()
+    const client = server.connect()
     server.isDiskHeld = true
     writer.send(setDataRequest(1, '/a'))
     client.send(...setDatas(1, 3))
@@ -168,7 +171,8 @@ test('requests that were throttled for longer than the session timeout are dropp
 
 test('a request that has waited too long gets an error in order, and is not executed', async () => {
   const server = await startWithNode({ requestThrottleLimit: 2, throttledOpWaitTime: 20 })
-  const [writer, client] = [server.connect(), server.connect()]
+  const writer = server.connect()
+  const client = server.connect()
   server.isDiskHeld = true
   writer.send(...setDatas(1, 2))
   client.send(createRequest(1, '/b'), existsRequest(2, '/a'), bareRequest(-2, Op.ping))
@@ -189,7 +193,8 @@ test('a request that has waited too long gets an error in order, and is not exec
 
 test('a request that has waited within the limit is executed', async () => {
   const server = await startWithNode({ requestThrottleLimit: 2, throttledOpWaitTime: 20 })
-  const [writer, client] = [server.connect(), server.connect()]
+  const writer = server.connect()
+  const client = server.connect()
   server.isDiskHeld = true
   writer.send(...setDatas(1, 2))
   client.send(createRequest(1, '/b'))
@@ -240,7 +245,8 @@ test('the wait limit also applies to the requests of a client that does not read
 
 test('the time that a client takes to complete a frame does not count as waiting', async () => {
   const server = await startWithNode({ throttledOpWaitTime: 20, requestThrottleLimit: 1 })
-  const [writer, client] = [server.connect(), server.connect()]
+  const writer = server.connect()
+  const client = server.connect()
   const request = existsRequest(1, '/a')
   const bytes = Uint8Array.of(0, 0, 0, request.length, ...request)
   server.isDiskHeld = true
@@ -261,7 +267,9 @@ test('connect requests that the connection throttle refuses are closed without a
     { connectionMaxTokens: 2, connectionTokenFillTime: 1000, connectionFreezeTime: 5 },
     0.01,
   )
-  const [first, second, third] = [server.open(), server.open(), server.open()]
+  const first = server.open()
+  const second = server.open()
+  const third = server.open()
   for (const client of [first, second, third]) client.connect(10_000)
   server.settle()
   expect([first, second, third].map((client) => client.takeBytes().length)).toEqual([41, 41, 0])

@@ -180,7 +180,8 @@ test('the connection with the most watches is closed when memory runs out, and n
   const watch = (client: VirtualClient, from: number, to: number): void => {
     for (let at = from; at < to; at++) ask(client, pathRequest(Op.exists, `/${at}`.padEnd(MEGABYTE, 'x'), true))
   }
-  const [greedy, modest] = [server.connect(), server.connect()]
+  const greedy = server.connect()
+  const modest = server.connect()
   usedMib = 360
   watch(greedy, 0, 10)
   expect(greedy.isClosed).toBe(false)

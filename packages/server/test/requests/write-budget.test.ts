@@ -31,7 +31,9 @@ function saturate({ cost, bytesPerMs, baseMs, isLink = false, memberCount = 1 }:
   const flow = new WritePipelineStats()
   const budgets = Array.from({ length: memberCount }, () => new WriteBudget(flow, isLink, () => Number.POSITIVE_INFINITY))
   const flying = new Ring<{ dueMs: number; arrive: (nowMs: number) => void }>()
-  let [freeMs, bytes, longestMs] = [0, 0, 0]
+  let freeMs = 0
+  let bytes = 0
+  let longestMs = 0
   const echo = (budget: WriteBudget, nowMs: number) =>
     flying.push({ dueMs: Math.max(freeMs, nowMs) + baseMs(nowMs), arrive: budget.echoSent(nowMs) })
   const write = (budget: WriteBudget, sentMs: number) => {

@@ -7,7 +7,8 @@ const { HIGH, NORMAL, LOW } = TaskPriority
 
 /** A scheduler with a budget of 3 ms and 5 steps per turn. */
 function setUp() {
-  const [clock, timers] = [new ManualClock(), new ManualTimers()]
+  const clock = new ManualClock()
+  const timers = new ManualTimers()
   const scheduler = Scheduler.of({ clock, timers }, { ...DEFAULT_SCHEDULER_LIMITS, turnMs: 3, stepsPerTurn: 5 })
   const log: string[] = []
   function* work(name: string, count: number, stepMs = 1, yielded?: typeof YIELD_TO_EVENT_LOOP | number): TaskSteps {

@@ -7,7 +7,8 @@ import { existsRequest, VirtualServer } from '../requests/virtual-server.ts'
 
 /** A thousand sessions have just expired, and the first group of them has been ended. */
 function manyExpired() {
-  const [clock, timers] = [new ManualClock(), new ManualTimers()]
+  const clock = new ManualClock()
+  const timers = new ManualTimers()
   const tracker = new SessionTracker<ClientConnection>(1000)
   for (let id = 1n; id <= 1000n; id++) tracker.add(id, 5000, 0)
   const ended = new Set<bigint>()

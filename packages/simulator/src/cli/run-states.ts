@@ -71,7 +71,8 @@ async function runTable(): Promise<boolean> {
           console.log(`FAILED: ${name}\n${outcome.failure}`)
           continue
         }
-        const [pauseMs, storedMs] = [Number(outcome.pauseMs), stored.get(name)]
+        const pauseMs = Number(outcome.pauseMs)
+        const storedMs = stored.get(name)
         measured.set(name, pauseMs)
         if (storedMs !== undefined && !isClearlyLonger(pauseMs, storedMs)) continue
         if (options.record !== true) failedCount++

@@ -52,7 +52,10 @@ export async function runSeedSeries(options: SeedSeriesOptions): Promise<boolean
   const excused = new FailureGroups(options.commandOf, print)
   const sums: Record<string, number> = {}
   const beganMs = performance.now()
-  let [next, end, done, reportedMs] = [from, from + count, 0, beganMs]
+  let next = from
+  let end = from + count
+  let done = 0
+  let reportedMs = beganMs
   const rate = (): string => `${((done / (performance.now() - beganMs)) * 1000).toFixed(1)} runs/s`
 
   const work = async (worker: WorkerProcess<SeedTask, SeedReply>): Promise<void> => {

@@ -28,7 +28,10 @@ const OTHER_FAULTS = [
 ] as const
 
 export type FaultName = (typeof DISK_FAULTS)[number] | (typeof OTHER_FAULTS)[number]
-/** With `disaster`, more disks may be lost than the guarantees allow, and operators accept losses. For `shifting-quorums`, see `FaultPhase.shiftQuorums`. */
+/**
+ * With `disaster`, more disks may be lost than the guarantees allow, and operators accept losses. For `shifting-quorums`, see
+ * `FaultPhase.shiftQuorums`.
+ */
 export type ScheduleFeature = FaultName | 'oracle' | 'groups' | 'disaster' | 'shifting-quorums'
 
 interface Exclusion {
@@ -131,7 +134,10 @@ export function randomReplacedDiskSettings(random: SeededRandom, voterCount: num
   }
 }
 
-/** No random durations or choices, and the default timeouts unless others are given. Epochs are stored in the background, as on a real server. */
+/**
+ * No random durations or choices, and the default timeouts unless others are given. Epochs are stored in the background, as on a real
+ * server.
+ */
 export function steadySettings(voterCount: number, timeouts: Readonly<Record<string, number>> = {}): ScheduleSettings {
   return {
     features: new Set(['slow-disk']),

@@ -208,7 +208,9 @@ class Connection {
 
   private replied(reply: ByteReader, sessionId: bigint): void {
     const { server, nodes, events } = this
-    const [xid, zxid, code] = [reply.readInt(), reply.readNumber(), reply.readInt()]
+    const xid = reply.readInt()
+    const zxid = reply.readNumber()
+    const code = reply.readInt()
     if (xid === Xid.notification) {
       const { type, path } = readWatcherEvent(reply)
       events.eventSent(type, path ?? '')

@@ -120,7 +120,8 @@ export class CorruptionMonitor {
   limitOf(server: string): string | null {
     const held = this.heldBy(server)
     const reach = this.reachOf(server)
-    const [accepted, current] = [this.epochOf(server, 'acceptedEpoch'), this.epochOf(server, 'currentEpoch')]
+    const accepted = this.epochOf(server, 'acceptedEpoch')
+    const current = this.epochOf(server, 'currentEpoch')
     if (reach >= held && !this.hasCorruptMarker(server)) return null
     const records = this.recordsOf(server)
     const highest = (field: 'floor' | EpochFile): number => Math.max(...records.map((record) => record[field]))

@@ -32,7 +32,8 @@ class Origin {
 }
 
 export function checkEnsembleSeparation({ pool, world }: VirtualNetwork, one: Ensemble, other: Ensemble): void {
-  const [first, second] = [new Origin(one), new Origin(other)]
+  const first = new Origin(one)
+  const second = new Origin(other)
   const checkers = new Map([
     ...one.nodes.map((node) => [node.machine.name, new MemberChecker(node, first, second)] as const),
     ...other.nodes.map((node) => [node.machine.name, new MemberChecker(node, second, first)] as const),

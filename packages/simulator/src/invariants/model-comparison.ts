@@ -82,7 +82,8 @@ function checkQueueRead(model: TreeModel, { server, sessionId, request, zxid, co
   checkEqual('reads equal the model', what, { code }, { code: ErrorCode.OK })
   request.readInt()
   readStat(reply)
-  const [read, result] = [parseQueueRead(request.readString() ?? ''), JSON.parse(reply.readString() ?? '') as QueueReply<unknown>]
+  const read = parseQueueRead(request.readString() ?? '')
+  const result = JSON.parse(reply.readString() ?? '') as QueueReply<unknown>
   if (typeof result === 'string') return
   const names = model.children(path, zxid).map((child) => child.slice(path.length + 1))
   if (read?.kind === 'size') checkEqual('reads equal the model', what, result.answer, names.length)
@@ -94,7 +95,8 @@ function checkQueueRead(model: TreeModel, { server, sessionId, request, zxid, co
   checkEqual('reads equal the model', what, { size, jobs: jobs.map(({ name }) => name) }, due)
   const czxid = held.length === 0 ? 0n : reply.readLong()
   for (const name of held) {
-    const [claim, entry] = [claimOf(name)?.stat, model.at(`${path}/${name}`, zxid)]
+    const claim = claimOf(name)?.stat
+    const entry = model.at(`${path}/${name}`, zxid)
     const actual = [sessionId, Number(czxid), latin1Text(reply.readBuffer()), readStat(reply)]
     checkEqual('reads equal the model', what, actual, [claim?.ephemeralOwner, Number(claim?.czxid), entry?.data, entry?.stat])
   }

@@ -24,7 +24,10 @@ export function readVote(bytes: Uint8Array): SentVote | null {
   const input = new ByteReader(bytes)
   if (bytes.length < VOTE_BYTES_MIN || input.readInt() <= 0 || input.readInt() !== PeerState.looking) return null
   const next = (): number => Number(input.readLong())
-  const [candidate, zxid, , epoch] = [next(), next(), next(), next()]
+  const candidate = next()
+  const zxid = next()
+  next() // the round of the election
+  const epoch = next()
   return { candidate, zxid, epoch }
 }
 

@@ -1,5 +1,5 @@
-// Tests of a failed run's final state, each of which shows one cause from `known-failures.ts`. Keep them narrow: whatever else passes a test
-// goes unnoticed. The features of a run are no evidence, because a new bug can fail in any run.
+// Tests of a failed run's final state, each of which shows one cause from `known-failures.ts`. Keep them narrow: whatever else passes a
+// test goes unnoticed. The features of a run are no evidence, because a new bug can fail in any run.
 
 import type { ConsensusEnsemble, ConsensusServer } from '../consensus/ensemble.ts'
 import { isQuorumOf } from '../invariants/quorum.ts'
@@ -52,7 +52,8 @@ export function isFavouredServerMute({ scenario, network, nodes }: ScenarioEnd):
   const favoured = voters.find(({ id }) => id === scenario.settings?.favouredServer)
   const other = voters.find((node) => node !== favoured)
   if (favoured === undefined || other === undefined) return false
-  const [from, to] = [favoured.machine.address, other.machine.address]
+  const from = favoured.machine.address
+  const to = other.machine.address
   const haveNoLeader = voters.every(({ machine, server }) => machine.isUp && server?.mode !== 'leader')
   return haveNoLeader && network.isCut(from, to) && !network.isCut(to, from)
 }
@@ -81,14 +82,15 @@ export function hasCopyElectedTwice(ensemble: ConsensusEnsemble): boolean {
 }
 
 /**
- * A winner still waits for a copied disk to finish synchronising, although they are partitioned. That disk has accepted the next epoch, of a
- * rival that cannot count it.
+ * A winner still waits for a copied disk to finish synchronising, although they are partitioned. That disk has accepted the next epoch, of
+ * a rival that cannot count it.
  */
 export function isCutOffCopyAwaited(ensemble: ConsensusEnsemble): boolean {
   const running = runningServersOf(ensemble)
   const winnerIn = (phase: string): ConsensusServer | undefined =>
     running.find(({ member }) => member?.leading?.leader.phase === phase)
-  const [former, rival] = [winnerIn('newLeader'), winnerIn('promises')]
+  const former = winnerIn('newLeader')
+  const rival = winnerIn('promises')
   if (former === undefined || rival?.disk.acceptedEpoch !== former.disk.currentEpoch + 1) return false
   return running.some(
     ({ id, disk, machine }) =>
@@ -109,8 +111,8 @@ export function hasBlockedLeaderWonAgain(ensemble: ConsensusEnsemble): boolean {
 }
 
 /**
- * Just one voter has rejoined a leader with a blocked port, so recently that its doubled wait explains the outage. The others have no quorum
- * without it, and that leader has not won again.
+ * Just one voter has rejoined a leader with a blocked port, so recently that its doubled wait explains the outage. The others have no
+ * quorum without it, and that leader has not won again.
  */
 export function hasRejoinedBlockedLeader(ensemble: ConsensusEnsemble): boolean {
   const { rejoins, world, network, settings } = ensemble
@@ -192,7 +194,8 @@ export function hasUnreachableCandidate(ensemble: ConsensusEnsemble): boolean {
   return servers.some((server) => {
     const candidate = followedBy(ensemble, server)
     if (candidate?.member?.lifecycle.phase !== 'looking' || server.committed.membership.hierarchy === null) return false
-    const [own, other] = [server.machine.address, candidate.machine.address]
+    const own = server.machine.address
+    const other = candidate.machine.address
     return server.committed.voters.has(server.id) && (network.isCut(own, other) || network.isCut(other, own))
   })
 }

@@ -8,7 +8,9 @@ export interface MemberConditions {
   readonly id: number
   /** False while the fault plan keeps the member's process down or paused. */
   readonly isRunning: boolean
-  /** How long a member that lacks disk space may stay away: until its supervisor restarts it, or between its attempts to join. Otherwise 0. */
+  /**
+   * How long a member that lacks disk space may stay away: until its supervisor restarts it, or between its attempts to join. Otherwise 0.
+   */
   readonly absenceMs: number
   /** Whether the member knows the others' addresses, and they can reach its ports. */
   readonly isAddressable: boolean

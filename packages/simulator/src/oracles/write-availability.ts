@@ -188,7 +188,9 @@ class Writer {
 
   private async write(): Promise<void> {
     const { zk, server, machine } = this
-    const [path, data, sentMs] = [`/writer-${server}`, `#writer-${server}.${++this.count}`, machine.world.nowMs]
+    const path = `/writer-${server}`
+    const data = `#writer-${server}.${++this.count}`
+    const sentMs = machine.world.nowMs
     const { mzxid } = await zk.set(path, data).catch(async (error: unknown) => {
       if (!isZooKeeperError(error, 'NO_NODE')) throw error
       await zk.create(path)

@@ -30,7 +30,8 @@ function atServer(rate: number, make: (draft: ScenarioDraft, where: ServerFaultT
  */
 function electionFault(rate: number, make: (draft: ScenarioDraft, where: ServerFaultTiming) => Fault): ScenarioFeature {
   const add = (d: ScenarioDraft): void => {
-    const [atMs, durationMs] = [d.moment(), d.pick([d.duration(), OBSTACLE_MS])]
+    const atMs = d.moment()
+    const durationMs = d.pick([d.duration(), OBSTACLE_MS])
     d.add(make(d, { atMs, durationMs, server: d.pick([d.scenario.voterCount, d.scenario.voterCount, d.server()]) }))
     if (d.chance(0.8)) d.add(election(d, atMs + 10, durationMs))
   }
@@ -307,7 +308,8 @@ function lateRepair(d: ScenarioDraft): void {
 
 /** A member misses the end of an epoch. Just before it returns, the leader's logs of that time are corrupted. */
 function corruptPast(d: ScenarioDraft): void {
-  const [atMs, durationMs] = [d.firstMs + d.below(d.spanMs / 4), d.spanMs + 500]
+  const atMs = d.firstMs + d.below(d.spanMs / 4)
+  const durationMs = d.spanMs + 500
   const away = d.server()
   d.settings.windowLength ??= 1
   d.settings.isLogPreferred = true
@@ -385,7 +387,9 @@ function smoothChanges(d: ScenarioDraft): void {
 
 /** Replaces the leader more often than the session timeout. No member restarts, so dead sessions must still expire. */
 function stalls(d: ScenarioDraft): void {
-  const [sessionTimeoutMs, intervalMs, count] = [2400, 2200, 7]
+  const sessionTimeoutMs = 2400
+  const intervalMs = 2200
+  const count = 7
   Object.assign(d.traits, { tickMs: 250, sessionTimeoutMs })
   // Allow 4.5 timeouts for expiry: the ensemble serves about a third of the time, and a resumed session may last a third longer.
   Object.assign(d.scenario, { silenceMsMax: 4.5 * sessionTimeoutMs, calmMs: (count + 1) * intervalMs })

@@ -177,7 +177,10 @@ export type Fault = Timing &
      */
     | { readonly kind: 'late-bytes'; readonly client: number; readonly silentMs: number; readonly handshakeCount: number }
     | { readonly kind: 'clock-jump'; readonly server: number; readonly jumpMs: number }
-    /** A sync takes up to `syncMs`, or exactly that if `isSteady`. With `callMs`, the other calls are slow too, and a blocking one pauses the server. */
+    /**
+     * A sync takes up to `syncMs`, or exactly that if `isSteady`. With `callMs`, the other calls are slow too, and a blocking one pauses
+     * the server.
+     */
     | {
         readonly kind: 'slow-disk'
         readonly server: number

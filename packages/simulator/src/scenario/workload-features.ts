@@ -80,7 +80,8 @@ function holdTime(d: ScenarioDraft): number {
 }
 
 function mixed(d: ScenarioDraft, waitMs: number): Operation {
-  const [dice, first] = [d.below(100), key(d)]
+  const dice = d.below(100)
+  const first = key(d)
   if (dice < 32) return { waitMs, kind: d.pick(['create', 'create', 'create-ephemeral', 'delete', 'get-created']) }
   if (dice < 58) return { waitMs, kind: d.pick(['set', 'set', 'set-version']), key: first }
   if (dice < 86) return { waitMs, kind: d.pick(['get', 'get-watched', 'sync-get', 'linearizable-get']), key: first }
@@ -102,7 +103,8 @@ function reads(d: ScenarioDraft): void {
  * for the leader, and clients that choose their own servers and times rarely make one.
  */
 function readBehindLag(d: ScenarioDraft, { server, atMs, durationMs }: Fault & { kind: 'lag' }, session: number): Operation[] {
-  const [writer, reader] = [{ session }, { session: session + 1 }]
+  const writer = { session }
+  const reader = { session: session + 1 }
   const pair = (waitMs: number): Operation[] => [
     { ...writer, kind: 'roam-set', key: 0, waitMs },
     { ...reader, kind: 'roam-sync-get', key: 0, waitMs: waitMs + 10 + d.below(20) },
@@ -121,7 +123,8 @@ function count(d: ScenarioDraft, waitMs: number): Operation {
 }
 
 function tree(d: ScenarioDraft, waitMs: number): Operation {
-  const [dice, choice] = [d.below(100), d.below(65_536)]
+  const dice = d.below(100)
+  const choice = d.below(65_536)
   // Servers cache child lists of 16 or more names.
   if (dice < 12)
     return { waitMs, kind: 'tree-cycle', width: d.pick([3, 16, 16]), isEphemeral: d.chance(0.4), isLastKept: d.chance(0.6) }
@@ -137,7 +140,8 @@ function reaped(d: ScenarioDraft, waitMs: number): Operation {
 }
 
 function lease(d: ScenarioDraft, waitMs: number): Operation {
-  const [way, omitted] = [d.pick(LOCK_MODES), d.below(LEASE_KEYS.length + 1)]
+  const way = d.pick(LOCK_MODES)
+  const omitted = d.below(LEASE_KEYS.length + 1)
   const keys = way === 'multi' ? LEASE_KEYS.filter((one) => one !== omitted) : [d.below(2)]
   return { waitMs, kind: 'lease', way, keys, holdMs: holdTime(d) }
 }
@@ -208,7 +212,8 @@ function roaming(d: ScenarioDraft): void {
   const mover: Operation[] = []
   const reader: Operation[] = []
   for (const atMs of d.some(2, 4, (index) => d.firstMs + 300 + index * 900 + d.below(300))) {
-    const [from, shared] = [d.server(), key(d)]
+    const from = d.server()
+    const shared = key(d)
     const steps = (kind: 'roam-set' | 'roam-late-set' | 'roam-sync-get', fromMs: number, spreadMs: number): Operation[] =>
       d.some(1, 3, () => ({ kind, key: shared, waitMs: atMs + fromMs + d.below(spreadMs) }))
     const arrival: Operation = { kind: 'roam-connect', server: from, waitMs: atMs - 80 }
@@ -238,7 +243,8 @@ function mortals(d: ScenarioDraft): void {
   const { tickMs } = d.traits
   const firstTimeoutMs = Math.max(750, 2 * tickMs)
   const life = (fromMs: number, session: number): Operation[] => {
-    let [waitMs, server] = [Math.max(300, fromMs - d.below(200)), d.server()]
+    let waitMs = Math.max(300, fromMs - d.below(200))
+    let server = d.server()
     let timeoutMs = firstTimeoutMs
     const connect = (): Operation => ({ kind: 'roam-connect', waitMs, session, server, timeoutMs })
     const step = (): Operation[] => {
@@ -267,7 +273,8 @@ function mortals(d: ScenarioDraft): void {
 function staleMember(d: ScenarioDraft): void {
   const { tickMs } = d.traits
   const timeoutMs = Math.min(6000, d.pick([8, 12]) * tickMs)
-  const [server, atMs] = [d.server(), d.moment() + Math.ceil(timeoutMs / 3)]
+  const server = d.server()
+  const atMs = d.moment() + Math.ceil(timeoutMs / 3)
   const when = { atMs, durationMs: d.around(d.pick([1, 1.4, 1.8]) * timeoutMs) }
   const congestion: Fault = { kind: 'congestion', atMs, durationMs: 2 * timeoutMs, server, growth: 4 + d.below(4) }
   const cut: Fault = { ...when, kind: 'partition', servers: [server], isOneWay: d.chance(0.5) }
@@ -302,7 +309,8 @@ function tornWrites(d: ScenarioDraft): void {
 /** Adds hundreds of writes with fast syncs, after which a standalone server switches to blocking syncs. Ensemble members never do. */
 function steady(d: ScenarioDraft): void {
   if (d.servers.length > 1) return
-  const [loneCount, loneMs] = [600, 3000]
+  const loneCount = 600
+  const loneMs = 3000
   const set = (waitMs: number): Operation => ({ waitMs, kind: 'set', key: key(d) })
   const together = (): Operation[] => d.some(100, 200, () => set(loneMs + d.below(d.spanMs)))
   // Postpone all faults, because a restart would reset the server's count of fast syncs.

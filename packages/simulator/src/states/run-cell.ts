@@ -120,7 +120,8 @@ class StateCellRun {
     for (const [from, to] of linksOf(servers.length))
       network[isCut(next, from, to) ? 'cut' : 'mend'](hostNameOfServer(from), hostNameOfServer(to))
     for (const server of servers) {
-      const [was, defect] = [this.state.defects[server.id - 1], next.defects[server.id - 1]]
+      const was = this.state.defects[server.id - 1]
+      const defect = next.defects[server.id - 1]
       if (defect === was) continue
       this.portOpeners.get(server.id)?.()
       if (was === 'dead') server.start()

@@ -25,7 +25,8 @@ export async function setRandomAcl({ hasLogins, nodes }: WorkloadClientDeps, zk:
 
 /** Writes `value` to the node, or reads the node if `value` is null, and checks the outcome against the ACL. */
 export async function accessAclProtectedNode(deps: WorkloadClientDeps, zk: ZooKeeper, value: string | null): Promise<string> {
-  let [from, to] = [Number(zk.lastZxid), Number.POSITIVE_INFINITY]
+  let from = Number(zk.lastZxid)
+  let to = Number.POSITIVE_INFINITY
   let isAdmitted = true
   try {
     if (value === null) await zk.get(ACL_PROTECTED_PATH)

@@ -94,7 +94,8 @@ class Steps {
 
   private async switchQuota(): Promise<unknown> {
     const { zk } = this.client
-    const [limits, usage] = [`${QUOTA_PATH}/zookeeper_limits`, `${QUOTA_PATH}/zookeeper_stats`]
+    const limits = `${QUOTA_PATH}/zookeeper_limits`
+    const usage = `${QUOTA_PATH}/zookeeper_stats`
     if ((await zk.exists(QUOTA_PATH)) !== null) return zk.transaction().delete(usage).delete(limits).delete(QUOTA_PATH).commit()
     return zk.transaction().create(QUOTA_PATH).create(limits, 'count=1000,bytes=-1').create(usage).commit()
   }

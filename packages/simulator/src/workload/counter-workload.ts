@@ -51,7 +51,8 @@ export class CounterWorkload {
     const hasCounter = nodes.exists(COUNTER_PATH)
     if (!hasCounter) zk.create(COUNTER_PATH).catch(() => {})
     const call = calls.begin(view, mark, hasCounter ? [code] : [code, 'OK', 'NO_NODE'])
-    const [seenNow, seenEarlier] = [Number(zk.lastZxid), this.seenZxids.get(view) ?? 0]
+    const seenNow = Number(zk.lastZxid)
+    const seenEarlier = this.seenZxids.get(view) ?? 0
     const servers = this.serversOf(zk)
     const firstServer = Math.max(0, servers.length - 1)
     try {

@@ -113,7 +113,8 @@ export class KeeperWorkload {
     // Some conditions describe the committed tree, which pending writes may have outdated.
     const stat = (chance(0.25) ? this.deps.nodes.model : model).at(path)?.stat ?? ANY_STAT
     const field = random.pick(Object.keys(ANY_STAT)) as keyof Stat
-    const [value, error] = [stat[field], chance(0.3) ? random.pick([-1, 1]) : 0]
+    const value = stat[field]
+    const error = chance(0.3) ? random.pick([-1, 1]) : 0
     return {
       type,
       path,

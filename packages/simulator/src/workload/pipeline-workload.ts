@@ -1,5 +1,5 @@
-// A program that makes many calls on one node at once, and tells `DeliveryOrderChecker` of each result, watch event and change of state at the
-// moment at which the client delivers it. No other client writes that node.
+// A program that makes many calls on one node at once, and tells `DeliveryOrderChecker` of each result, watch event and change of state at
+// the moment at which the client delivers it. No other client writes that node.
 
 import { isZooKeeperError, type OperationOptions, type Stat, ZooKeeper } from '@tskeeper/client'
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
@@ -90,7 +90,8 @@ export class PipelineWorkload {
 
   /** Gives a few calls a short deadline or an abort signal, so that they are cancelled at a random stage. */
   private limits(random: SeededRandom): OperationOptions {
-    const [dice, delayMs] = [random.below(25), random.next() * random.pick([2, 50])]
+    const dice = random.below(25)
+    const delayMs = random.next() * random.pick([2, 50])
     if (dice > 1) return {}
     if (dice === 0) return { deadlineMs: Math.ceil(delayMs) }
     const controller = new AbortController()

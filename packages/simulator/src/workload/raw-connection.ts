@@ -176,7 +176,9 @@ export class RawConnection {
   private received(body: ByteReader): void {
     this.silentBeats = 0
     if (!this.hasResponse) return this.connected(body)
-    const [xid, zxid, code] = [body.readInt(), body.readNumber(), body.readInt()]
+    const xid = body.readInt()
+    const zxid = body.readNumber()
+    const code = body.readInt()
     if (xid === Xid.notification) this.eventCount++
     if (xid === Xid.notification || (xid === Xid.ping && !this.options.isPassive)) return
     const first = this.waiting.shift()

@@ -421,7 +421,8 @@ export class VirtualNetwork {
     const { machine } = client
     // The checks tell a server's connections apart by this port.
     const nearPort = server.network.nextPort++
-    const [from, to] = [this.pool.hostAt(this, machine.address), this.pool.holderOf(address)]
+    const from = this.pool.hostAt(this, machine.address)
+    const to = this.pool.holderOf(address)
     if (from !== undefined && to !== undefined) this.pool.onConnection(from, to, port)
     const near = new VirtualSocket(client, server, address, port)
     const far = new VirtualSocket(server, client, from?.lease ?? machine.address, nearPort)

@@ -79,8 +79,8 @@ test.each([1, 200, 500])(
 )
 
 // An accepted failure. Server 5 is ahead, and 3 and 4 pass its vote on to 1, which cannot reach it. So a quorum follows a server that never
-// wins. They would exclude it together if server 1 reported its silence, but that wait has doubled beyond `initLimit`, which ends the attempt
-// to connect. A cap on the wait would stop elections on slow links with short ticks.
+// wins. They would exclude it together if server 1 reported its silence, but that wait has doubled beyond `initLimit`, which ends the
+// attempt to connect. A cap on the wait would stop elections on slow links with short ticks.
 test('with groups and short ticks, a candidate that reaches only a part of the quorum stops it, as the manual says', () => {
   const groups = ['group.1=1', 'group.2=2', 'group.3=3:4:5', 'weight.3=2', 'weight.4=2']
   const settings = {
@@ -104,7 +104,9 @@ test.each([1, 5])('five voters with short ticks and slow links replace their dea
   expect(runStateCell(cell, { settings })).toBeLessThan(30_000)
 })
 
-/** Of four voters, server 1 has the best vote and a blocked port. The quorum needs it or server 4, which the others have passed over before. */
+/**
+ * Of four voters, server 1 has the best vote and a blocked port. The quorum needs it or server 4, which the others have passed over before.
+ */
 function passOverTwo(): ConsensusEnsemble {
   const ensemble = ensembleWithData(4, 1)
   ensemble.network.block('h1', QUORUM_PORT, 'dropped')

@@ -226,7 +226,8 @@ function winnerIsCopy(seed: number): void {
   const ensemble = ensembleOf(seed, 5)
   const { network } = ensemble
   const [one, two, fickle] = othersOf(ensemble)
-  const [rival, winner] = [serverOf(ensemble, 4), serverOf(ensemble, 5)]
+  const rival = serverOf(ensemble, 4)
+  const winner = serverOf(ensemble, 5)
   const restartUnderRival = (server: ConsensusServer) => {
     server.crash()
     stallDisk(ensemble, server, 0)

@@ -47,7 +47,8 @@ test('a write that was sent after the reply to another must have a later zxid', 
 
 test('the writes of a session keep their order', () => {
   const { promises, session } = setting()
-  const [first, second] = [promises.beginRequest(session, true), promises.beginRequest(session, true)]
+  const first = promises.beginRequest(session, true)
+  const second = promises.beginRequest(session, true)
   promises.wrote(second, '#1', 11)
   expect(() => promises.wrote(first, '#2', 12)).toThrow(/^session order/)
 })

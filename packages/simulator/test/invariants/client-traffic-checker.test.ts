@@ -31,7 +31,8 @@ const PARENT_STAT: Stat = {
 type Write = (out: ByteWriter) => void
 
 function frame(write: Write): Uint8Array {
-  const [body, out] = [new ByteWriter(), new ByteWriter()]
+  const body = new ByteWriter()
+  const out = new ByteWriter()
   write(body)
   out.writeBuffer(body.written())
   return out.toBytes()
@@ -39,7 +40,8 @@ function frame(write: Write): Uint8Array {
 
 /** A connection of session 7, which transaction 1 has opened. The transactions 2 and 3 have created `/p` and `/p/a`. */
 function setting(isReadOnly = false) {
-  const [history, nodes] = [new ZabHistoryMonitor(), new NodeHistory()]
+  const history = new ZabHistoryMonitor()
+  const nodes = new NodeHistory()
   history.onCommitted = (transaction) => nodes.committed(transaction)
   history.beganAlone('server', 0)
   const commit = (bytes: TransactionBytes): void => {

@@ -10,7 +10,8 @@ const REASONS = 'opening local expiring leaderless readOnly master off notServin
 
 /** A connection to server 1, which follows server 3. Its session has a timeout of 9 s. */
 function setting(settings: OptionalScenarioSettings = {}) {
-  const [world, history] = [new World(1), new ZabHistoryMonitor()]
+  const world = new World(1)
+  const history = new ZabHistoryMonitor()
   const reasons = new CloseReasonChecker(world, { ...scenarioWithFeatures(1), settings }, history)
   history.established('server 3', 1, 0)
   reasons.serving('server 1', 1)

@@ -67,12 +67,14 @@ test('an old copy may not erase an epoch that a quorum has accepted', () => {
 })
 
 test('two members may swap their disks', () => {
-  const [one, other] = [diskAt(7), diskAt(5)]
+  const one = diskAt(7)
+  const other = diskAt(5)
   expect(ledgerOf(one, other, diskAt(7)).isSafe([change('a', 'own', other), change('b', 'own', one)], [])).toBe(true)
 })
 
 test('if a voter may have become an observer, it must not hold the only copy of any data', () => {
-  const [old, recent] = [diskAt(5), diskAt(7)]
+  const old = diskAt(5)
+  const recent = diskAt(7)
   const swap = [change('a', 'own', recent), change('b', 'own', old)]
   for (const areMembersChanged of [false, true]) {
     const ledger = ledgerWith([old, recent, diskAt(7)], areMembersChanged)

@@ -15,7 +15,8 @@ test.each([
 ])('a large session that ends during a snapshot shows the bug %s, and passes without it', async (name, verdict) => {
   const failureOf = async (seed: number) => (await simulate(scenarioWithFeatures(seed, 'standalone', 'large-session'))).failure
   const remove = REPLAY_MUTANTS.find((mutant) => mutant.name === name)?.plant()
-  let [seed, message] = [0, '']
+  let seed = 0
+  let message = ''
   while (seed < 30 && !verdict.test(message)) message = (await failureOf(++seed))?.message ?? ''
   remove?.()
 

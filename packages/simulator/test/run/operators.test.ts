@@ -9,7 +9,8 @@ const RUN_LIMIT_MS = 300_000
 test(
   'the same seed gives the same run with the disks of other installations, too',
   async () => {
-    const [first, second] = [await simulate(withForeignDisk(4)), await simulate(withForeignDisk(4))]
+    const first = await simulate(withForeignDisk(4))
+    const second = await simulate(withForeignDisk(4))
     expect(second.hash).toBe(first.hash)
   },
   RUN_LIMIT_MS,

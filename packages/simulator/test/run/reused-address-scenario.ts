@@ -1,4 +1,5 @@
-// Scenarios in which a member goes down, the neighbour's member with its id gets its address, and server 2 restarts while the name is stale.
+// Scenarios in which a member goes down, the neighbour's member with its id gets its address, and server 2 restarts while the name is
+// stale.
 
 import { CLIENT_WARM_UP_MS, enableOutageOracles, LASTING_FAULT_TIMING } from '../../src/scenario/outage-features.ts'
 import type { Scenario } from '../../src/scenario/scenario.ts'

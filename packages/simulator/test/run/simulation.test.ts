@@ -10,7 +10,8 @@ test(
   async () => {
     const options = { isTranscriptKept: true, areLogsKept: true }
     for (const seed of [9, 14]) {
-      const [first, second] = [await simulate(scenarioOfSeed(seed), options), await simulate(scenarioOfSeed(seed), options)]
+      const first = await simulate(scenarioOfSeed(seed), options)
+      const second = await simulate(scenarioOfSeed(seed), options)
       expect(second.transcript).toEqual(first.transcript)
       expect(second.hash).toBe(first.hash)
       expect(first.transcript.length).toBeGreaterThan(50)

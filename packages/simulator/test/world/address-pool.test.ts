@@ -20,7 +20,8 @@ function twoNamespaces() {
     )
     return machine
   }
-  const [stranger, own] = [host(new VirtualNetwork(world, pool), 'stranger'), host(network, 'own')]
+  const stranger = host(new VirtualNetwork(world, pool), 'stranger')
+  const own = host(network, 'own')
   const caller = new Machine(world, 'caller', '10.0.1.1')
   caller.boot()
   /** Returns the name of the machine that accepts, or the error's code. */

@@ -8,7 +8,8 @@ import { World } from '../../src/world/world.ts'
 function twoMachines(seed: number) {
   const world = new World(seed)
   const network = new VirtualNetwork(world)
-  const [one, two] = [new Machine(world, 'one', '10.0.0.1'), new Machine(world, 'two', '10.0.0.2')]
+  const one = new Machine(world, 'one', '10.0.0.1')
+  const two = new Machine(world, 'two', '10.0.0.2')
   for (const machine of [one, two]) {
     network.addMachine(machine)
     machine.boot()

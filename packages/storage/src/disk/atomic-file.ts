@@ -32,8 +32,8 @@ export function* writeFileAtomicallyJob(
 }
 
 /**
- * Like `writeFileAtomicallyJob` for at most one sector, which disks write atomically. If the length is unchanged, the file is overwritten in place,
- * with one sync instead of two. Hard-linked files are replaced instead, to protect backups.
+ * Like `writeFileAtomicallyJob` for at most one sector, which disks write atomically. If the length is unchanged, the file is overwritten
+ * in place, with one sync instead of two. Hard-linked files are replaced instead, to protect backups.
  */
 export function* writeSingleSectorFile(disk: Disk, path: string, bytes: Uint8Array): DiskJob {
   // Run these calls concurrently: a failover waits for four such writes in a row, and each step costs a turn of a busy event loop.

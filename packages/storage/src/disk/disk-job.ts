@@ -1,6 +1,6 @@
-// A job is a sequence of file calls, written once as a generator. Startup code or a tool runs it with `runBlocking`, which blocks. A running
-// server runs it with `runNonBlocking`, so that a slow disk delays only the job. Promises would do only the second, and the simulator could
-// not order them.
+// A job is a sequence of file calls, written once as a generator. Startup code or a tool runs it with `runBlocking`, which blocks. A
+// running server runs it with `runNonBlocking`, so that a slow disk delays only the job. Promises would do only the second, and the
+// simulator could not order them.
 
 import { asError } from '@tskeeper/protocol/basics'
 import type { BackgroundIo, Disk, DiskFile, Done } from './disk.ts'

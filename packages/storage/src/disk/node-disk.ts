@@ -283,7 +283,10 @@ function statsOf(path: string): DiskJob<Stats> {
   return withDiskErrorHandling('stat', path, () => fsCall('stat', path))
 }
 
-/** The file system's statistics. `blockBytes` prefers `frsize`, which other runtimes may lack, because virtiofs has a 256 times larger `bsize`. */
+/**
+ * The file system's statistics. `blockBytes` prefers `frsize`, which other runtimes may lack, because virtiofs has a 256 times larger
+ * `bsize`.
+ */
 function* spaceOf(path: string): DiskJob<StatsFs & { readonly blockBytes: number }> {
   const space = yield* withDiskErrorHandling('check the free space of', path, () => fsCall<StatsFs>('statfs', path))
   return Object.assign(space, { blockBytes: space.frsize || space.bsize })

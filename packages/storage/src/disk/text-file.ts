@@ -69,7 +69,10 @@ function checkLine({ line, number }: TextLine, name: string, isReplacementInvali
  * itself contains is kept, because an export must carry any text.
  */
 export async function* textLines(input: AsyncIterable<Uint8Array>, name: string, isLenient = false): AsyncGenerator<TextLine> {
-  let [rest, number, isAfterReturn, isCorrupt] = ['', 0, false, false]
+  let rest = ''
+  let number = 0
+  let isAfterReturn = false
+  let isCorrupt = false
   const finish = (end: string): TextLine => {
     const finished = { line: (rest + end).replace(MARK, ''), number: ++number }
     rest = ''

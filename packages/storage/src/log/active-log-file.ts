@@ -265,9 +265,9 @@ export class ActiveLogFile {
   }
 
   /**
-   * The byte that grows the file, or else the next chunk of zeros, if needed after a write of `length` bytes. A sync that includes a chunk takes
-   * several times longer than usual. All members log the same bytes, so they would all have their slow syncs at once. The first chunk has
-   * a random size to prevent that.
+   * The byte that grows the file, or else the next chunk of zeros, if needed after a write of `length` bytes. A sync that includes a chunk
+   * takes several times longer than usual. All members log the same bytes, so they would all have their slow syncs at once. The first chunk
+   * has a random size to prevent that.
    */
   private pad(length: number): Padding | null {
     const { size, writtenTo, zeroedTo } = this

@@ -75,7 +75,8 @@ export class SnappyCompressor {
   private readonly table = new Int32Array(1 << HASH_BITS)
 
   /**
-   * Compresses `bytes[start, end)` into `out` at `at`, which needs space for `snappyMaxCompressedLength` bytes. Returns the compressed length.
+   * Compresses `bytes[start, end)` into `out` at `at`, which needs space for `snappyMaxCompressedLength` bytes. Returns the compressed
+   * length.
    */
   compress(bytes: Uint8Array, start: number, end: number, out: Uint8Array, at: number): number {
     const table = this.table.fill(-1)

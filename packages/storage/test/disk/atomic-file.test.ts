@@ -93,7 +93,8 @@ test('a sector whose file is not writable is replaced by a rename', () => {
 test('a backup of hard links keeps its sector', () => {
   const directory = mkdtempSync(`${tmpdir()}/tskeeper-sector-`)
   onTestFinished(() => rmSync(directory, { recursive: true }))
-  const [path, backup] = [`${directory}/epoch`, `${directory}/backup`]
+  const path = `${directory}/epoch`
+  const backup = `${directory}/backup`
   writeFileSync(path, '1')
   linkSync(path, backup)
   runBlocking(writeSingleSectorFile(new NodeDisk(), path, bytesOf('2')))

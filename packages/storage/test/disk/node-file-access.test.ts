@@ -29,7 +29,8 @@ function modeOf(path: string): string {
 
 describe.runIf(process.platform !== 'win32')('modes of files', () => {
   test('a replaced file keeps its mode, and nothing is written through a leftover temporary file', () => {
-    const [path, open] = [make('epoch', '1', 0o600), make('open', '', 0o666)]
+    const path = make('epoch', '1', 0o600)
+    const open = make('open', '', 0o666)
     symlinkSync(open, `${path}.tmp`)
     writeFileAtomically(disk, path, Buffer.from('2'))
     expect([modeOf(path), readFileSync(path, 'utf8'), readFileSync(open, 'utf8')]).toEqual(['600', '2', ''])

@@ -198,7 +198,8 @@ test("the start and the end of a snapshot are logged with Apache's messages", ()
 })
 
 test.each(['plain', 'gz', 'snappy'] as const)('an urgent %s snapshot needs few turns, and has the same nodes', async (format) => {
-  const [disk, nodes] = [emptyDisk(), sampleTree(5000, 600)]
+  const disk = emptyDisk()
+  const nodes = sampleTree(5000, 600)
   const { writer, outcomes } = startWriter({ ...writerOptions(disk, new ListSource(nodes, 9), format), isUrgent: true })
   expect(finish(writer, disk)).toBe(3)
   expect(outcomes).toEqual([null])

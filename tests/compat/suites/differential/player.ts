@@ -258,7 +258,9 @@ class Link {
 
   #receiveEvent(zxid: number, err: number, body: Buffer): void {
     const reader = new ByteReader(body)
-    const [type, state, path] = [reader.readInt(), reader.readInt(), reader.readString()]
+    const type = reader.readInt()
+    const state = reader.readInt()
+    const path = reader.readString()
     this.#note('event', `type ${type} state ${state} ${JSON.stringify(path)} err ${err} ${reader.remaining()} left`, { zxid })
   }
 

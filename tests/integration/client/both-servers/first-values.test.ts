@@ -78,7 +78,8 @@ test('each member of an ensemble asks for the pin', async () => {
 
 test('a sweep between the value and its pin spares the container', async () => {
   await using stage = await World.start(SWEEPING)
-  const [zk, other] = [await stage.proxied({ retryWrites: true }), await stage.client()]
+  const zk = await stage.proxied({ retryWrites: true })
+  const other = await stage.client()
   await directory(zk, '/a')
   const cut = stage.proxy.loseReplyTo(Opcode.setData).then(() => stage.proxy.block())
   const writing = zk.set('/a', 'value')
@@ -97,7 +98,8 @@ test.each([
 ] as const)('the pin is created although %s is lost', async (_, loss, opcode) => {
   await using stage = await World.start(SWEEPING)
   for (const retryWrites of [true, false]) {
-    const [zk, path] = [await stage.proxied({ retryWrites }), `/${retryWrites}`]
+    const zk = await stage.proxied({ retryWrites })
+    const path = `/${retryWrites}`
     await directory(zk, path)
     const cut = stage.proxy[loss](opcode)
     await Promise.all([cut, zk.set(path, 'value', { retry: retries.bounded({ repeatsAmbiguousWrites: true }) })])
@@ -107,7 +109,8 @@ test.each([
 
 test('a call that is aborted while it waits for the pin says that it has written, and the pin follows', async () => {
   await using stage = await World.start(SWEEPING)
-  const [zk, controller] = [await stage.proxied(), new AbortController()]
+  const zk = await stage.proxied()
+  const controller = new AbortController()
   await directory(zk, '/a')
   void stage.proxy.loseRequest(Opcode.create2).then(() => controller.abort())
   await expect(zk.set('/a', 'value', controller)).rejects.toMatchObject({ code: 'ABORTED', mayHaveBeenApplied: true })
@@ -135,7 +138,8 @@ test("a container's successor gets no pin", async () => {
 
 test('a write rejects if its container vanishes before the pin, and no delete of this client explains it', async () => {
   await using stage = await World.start(SWEEPING)
-  const [zk, other] = [await stage.proxied(), await stage.client()]
+  const zk = await stage.proxied()
+  const other = await stage.client()
   await zk.create('/a', '', { mode: 'container' })
   const cut = stage.proxy.loseRequest(Opcode.create2).then(() => stage.proxy.block())
   const calls = Promise.allSettled([zk.set('/a', 'value'), zk.transaction().delete('/a').check('/missing', -1).commit()])
@@ -155,7 +159,8 @@ test('containers of one transaction are pinned independently', async () => {
 
 test('the sweeps spare any number of containers that wait for their pins', async () => {
   await using stage = await World.start(SWEEPING)
-  const [zk, other] = [await stage.proxied({ sessionTimeoutMs: 40_000 }), await stage.client()]
+  const zk = await stage.proxied({ sessionTimeoutMs: 40_000 })
+  const other = await stage.client()
   const paths = Array.from({ length: 17_000 }, (_, index) => `/all/${index}`)
   await other.create('/all')
   await Promise.all(paths.map((path) => other.create(path, '', { mode: 'container' })))
@@ -171,7 +176,8 @@ test.each(Object.entries(WRITES).slice(0, 5))('close waits for the pin of %s', a
   await using stage = await World.start(SWEEPING)
   const other = await stage.client()
   for (const retryWrites of [true, false]) {
-    const [zk, path] = [await stage.client({ retryWrites }), `/${retryWrites}`]
+    const zk = await stage.client({ retryWrites })
+    const path = `/${retryWrites}`
     await zk.transaction().create(path, '', { mode: 'container' }).create(`${path}/own`, '', { mode: 'ephemeral' }).commit()
     const calls = [write(zk, path, 'value'), zk.set('/missing', '').catch(() => undefined), zk.close()]
     await Promise.all([...calls, expect(zk.set(path, 'late')).rejects.toMatchObject({ code: 'CLOSED' })])
@@ -232,7 +238,8 @@ test('a recipe rejects if the pin of a known container is refused, unless the pi
 test("the pin has its container's ACL, and a writer that cannot read it still pins", async () => {
   await using stage = await World.start(SWEEPING)
   const login: ClientOptions = { auth: [{ scheme: 'digest', auth: 'ann:secret' }] }
-  const [owner, writer] = [await stage.client(login), await stage.client()]
+  const owner = await stage.client(login)
+  const writer = await stage.client()
   await owner.create('/own', '', { mode: 'container', acl: CREATOR_ALL_ACL })
   await owner.create('/box', '', { mode: 'container', acl: [...CREATOR_ALL_ACL, ...world(Perm.write | Perm.create)] })
   await Promise.all([owner.set('/own', 'a'), writer.set('/box', 'b')])
@@ -247,7 +254,8 @@ test('other writes take one request each, and settle in order', async () => {
   await directory(zk, '/pinned')
   await zk.set('/pinned', 'first')
   await zk.create('/plain')
-  const [opcodes, order]: [number[], number[]] = [[], []]
+  const opcodes: number[] = []
+  const order: number[] = []
   stage.proxy.isUnknown = (opcode) => [Opcode.setData, Opcode.create2, 6].includes(opcode) && opcodes.push(opcode) === 0
   const calls = ['/plain', '/pinned', '/plain'].map((path) => zk.set(path, 'value'))
   await Promise.all(calls.map((call, index) => call.then(() => order.push(index))))

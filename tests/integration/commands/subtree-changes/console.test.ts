@@ -42,7 +42,8 @@ test('a restore keeps the last ACL, and shows a value to new readers only after 
       'create',
       ...[1, 2, 3].map(() => pick(random, ['set', 'setAcl', 'setAcl', 'create'])),
     ].entries()) {
-      const [value, acl] = [deed === 'setAcl' ? node.value : `v${index}`, deed === 'set' ? node.acl : pick(random, ACLS)]
+      const value = deed === 'setAcl' ? node.value : `v${index}`
+      const acl = deed === 'set' ? node.acl : pick(random, ACLS)
       node = { value, size: 0, acl, isContainer: deed === 'create' ? random.below(3) === 0 : node.isContainer === true }
       if (deed === 'create' && index > 0) await client.delete(path)
       if (deed === 'create') await createNodes(client, new Map([[path, node]]))

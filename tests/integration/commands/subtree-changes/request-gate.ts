@@ -20,7 +20,8 @@ export class RequestGate extends TcpProxy {
       frameSplitter((frame) => (frame.readInt32BE(4) === awaited?.xid ? awaited.resolve(frame) : client.write(frame))),
     )
     const pass = async (frame: Buffer): Promise<void> => {
-      const [xid, op] = [frame.readInt32BE(4), frame.readInt32BE(8)]
+      const xid = frame.readInt32BE(4)
+      const op = frame.readInt32BE(8)
       const isRequest = !isFirst && xid > 0 && op !== Op.closeSession
       isFirst = false
       if (isRequest) await this.before(op)

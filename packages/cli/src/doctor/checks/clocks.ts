@@ -8,7 +8,8 @@ export function checkClocks(info: EnsembleInfo): readonly Finding[] {
   const clocks = membersWithDiagnosis(info)
     .flatMap(({ name, clockAheadMs }) => (clockAheadMs === null ? [] : [{ name, clockAheadMs }]))
     .toSorted((left, right) => left.clockAheadMs - right.clockAheadMs)
-  const [slowest, fastest] = [clocks[0], clocks.at(-1)]
+  const slowest = clocks[0]
+  const fastest = clocks.at(-1)
   if (slowest === undefined || fastest === undefined) return []
   const apartMs = fastest.clockAheadMs - slowest.clockAheadMs
   if (apartMs <= APART_MAX_MS) return []

@@ -44,7 +44,8 @@ async function detailsOf(
 ): Promise<(difference: SubtreeDifference) => string> {
   const { aclChangeText, dataChangeText } = await import('../../text/change-text.ts')
   return ({ path, fields }) => {
-    const [before, after] = [left.get(path), right.get(path)]
+    const before = left.get(path)
+    const after = right.get(path)
     if (before === undefined || after === undefined) return ''
     const data = fields.includes('data') ? `  ${dataChangeText(before.data, after.data)}` : ''
     return fields.includes('acl') ? `${data}  access list ${aclChangeText(before.acl ?? [], after.acl ?? [])}` : data

@@ -23,7 +23,8 @@ export async function watchAndRun(call: CommandInvocation, context: SessionComma
   const runsMax = (call.int('n') ?? Number.POSITIVE_INFINITY) + 1
   const stopped = new AbortController()
   let child: ChildProcess | null = null
-  let [runCount, exitCode] = [0, 0]
+  let runCount = 0
+  let exitCode = 0
   // Track the command's descendants: if the command outlived this process, it could overlap with the command of the next `watch`. A
   // separate process group would detach it from the terminal, where sudo or ssh may ask for a password.
   let descendants: number[] = []

@@ -168,7 +168,10 @@ async function overwrite(
 /** How many of the latest kept exports stay. */
 const KEPT_MAX = 3
 
-/** A busy queue looks like a loss each time, so older kept exports are deleted, except for the largest: it is the likeliest to predate a real loss. */
+/**
+ * A busy queue looks like a loss each time, so older kept exports are deleted, except for the largest: it is the likeliest to predate a
+ * real loss.
+ */
 async function removeOldLosses(file: string, newest: string): Promise<void> {
   const prefix = `${basename(file)}.${LOSS_LABEL}-`
   const earlier = (await readdir(dirname(file)))

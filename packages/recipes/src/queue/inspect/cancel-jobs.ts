@@ -1,5 +1,5 @@
-// Deletes jobs that no consumer has claimed, or ends their delay. The transaction that deletes an entry also creates and deletes its claim,
-// so it fails if a consumer has the entry, and no consumer can get it afterwards.
+// Deletes jobs that no worker has claimed, or ends their delay. The transaction that deletes a job also creates and deletes its claim,
+// so it fails if a worker has the job, and no worker can get it afterwards.
 
 import {
   type Acl,
@@ -19,8 +19,7 @@ import { hasHiddenPasswords, lastingAcl } from '../../nodes/existing-acl.ts'
 import { unlessAborted, type WaitOptions } from '../../session/cancellation.ts'
 import { retryAcrossSessions } from '../../session/retry.ts'
 import { WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
-import { deduplicationKeyPrefix, type EntryName, jobIdOf, parseEntryName, retryEntryName } from '../entry-name.ts'
-import { EntryWriter } from '../put/entry-writer.ts'
+import { JobWriter } from '../put/job-writer.ts'
 import type { QueueExtension } from '../queue-extension.ts'
 import { withFreedQuota } from '../quota-reserve.ts'
 
@@ -39,13 +38,13 @@ interface QueueLocation {
   readonly extension: QueueExtension
 }
 
-export interface JobQueue extends QueueLocation {
+export interface JobLocation extends QueueLocation {
   readonly acl: readonly Acl[]
   /** What the last transaction found. A wrong guess costs a round trip. */
   hasClaimsDirectory: boolean
 }
 
-/** An entry to delete, and the operations that go with that, such as the create of its successor. */
+/** A job to delete, and the operations that go with that, such as the create of its successor. */
 export interface Removal {
   readonly name: string
   readonly version?: number
@@ -55,7 +54,7 @@ export interface Removal {
 }
 
 export async function cancelJobs(
-  queue: JobQueue,
+  queue: JobLocation,
   jobs: JobSelector,
   endsRunning: boolean,
   signal: AbortSignal,
@@ -63,7 +62,7 @@ export async function cancelJobs(
   if (jobs === null) return false
   const wanted = await selectEntries(queue, jobs, signal)
   // Track the jobs by their names, so that a later job with the same key is not cancelled.
-  const findAgain = async (): Promise<EntryName[]> =>
+  const findAgain = async (): Promise<layouts.JobName[]> =>
     (await Promise.all(wanted.map((entry) => presentEntry(queue, entry, signal)))).filter((entry) => entry !== null)
   return await WriteOutcomeTracker.reported(entriesOf(queue), async (changes) => {
     for (let entries = wanted; ; entries = await findAgain()) {
@@ -74,17 +73,17 @@ export async function cancelJobs(
         const outcome = isEnded ? 'deleted' : await removeUnclaimed(queue, [{ name, more: [] }], changes, signal)
         outcomes.push(endsRunning && outcome === 'claimed' ? 'missing' : outcome)
       }
-      // Search again for a missing entry, which may have been renamed. If the delete's reply was lost, count it as cancelled.
+      // Search again for a missing job, which may have been renamed. If the delete's reply was lost, count it as cancelled.
       if (!outcomes.includes('missing')) return changes.count > 0 && !outcomes.includes('claimed')
     }
   })
 }
 
-/** Makes a delayed job due. `dueMsOf` tells when an entry is due in this kind of queue. */
+/** Makes a delayed job due. `dueMsOf` tells when a job is due in this kind of queue. */
 export async function endDelay(
-  queue: JobQueue,
+  queue: JobLocation,
   job: string | null,
-  dueMsOf: (entry: EntryName) => number,
+  dueMsOf: (entry: layouts.JobName) => number,
   signal: AbortSignal,
 ): Promise<boolean> {
   if (job === null) return false
@@ -104,12 +103,17 @@ export async function endDelay(
   })
 }
 
-/** The entry that a job has now, given its id or any path that it has had in this queue. `call` names the method in errors. */
-export async function findEntry(queue: QueueLocation, job: string, call: string, signal: AbortSignal): Promise<EntryName | null> {
+/** The job that a job has now, given its id or any path that it has had in this queue. `call` names the method in errors. */
+export async function findEntry(
+  queue: QueueLocation,
+  job: string,
+  call: string,
+  signal: AbortSignal,
+): Promise<layouts.JobName | null> {
   const named = entryAt(queue, job, call)
   if (named !== null) return await presentEntry(queue, named, signal)
-  // The id of one of kazoo's entries is its whole name.
-  const entries = (await lookUp(queue, 'id', job, signal)).filter(({ name }) => jobIdOf(name) === job)
+  // The id of one of kazoo's jobs is its whole name.
+  const entries = (await lookUp(queue, 'id', job, signal)).filter(({ name }) => layouts.jobIdOf(name) === job)
   if (entries.length <= 1) return entries[0] ?? null
   const paths = entries.map(({ name }) => `${entriesOf(queue)}/${name}`).sort()
   throw new ZooKeeperError(
@@ -118,68 +122,73 @@ export async function findEntry(queue: QueueLocation, job: string, call: string,
   )
 }
 
-/** The first entry with a key, or with `last key` the last. */
+/** The first job with a key, or with `last key` the last. */
 export async function findByKey(
   queue: QueueLocation,
   by: 'key' | 'last key',
   key: string,
   signal: AbortSignal,
-): Promise<EntryName | null> {
-  await unlessAborted(signal, EntryWriter.of(queue.zk, queue.path).settled(deduplicationKeyPrefix(key)))
-  return (await lookUp(queue, by, deduplicationKeyPrefix(key), signal))[0] ?? null
+): Promise<layouts.JobName | null> {
+  await unlessAborted(signal, JobWriter.of(queue.zk, queue.path).settled(layouts.keyPrefix(key)))
+  return (await lookUp(queue, by, layouts.keyPrefix(key), signal))[0] ?? null
 }
 
-/** The entry that a path names, or null for an id. Throws for any other text. */
-function entryAt(queue: QueueLocation, job: string, call: string): EntryName | null {
-  const named = job.startsWith('/') && parentPathOf(job) === entriesOf(queue) ? parseEntryName(nodeNameOf(job)) : null
+/** The job that a path names, or null for an id. Throws for any other text. */
+function entryAt(queue: QueueLocation, job: string, call: string): layouts.JobName | null {
+  const named = job.startsWith('/') && parentPathOf(job) === entriesOf(queue) ? layouts.parseJobName(nodeNameOf(job)) : null
   if (named !== null || layouts.isJobId(job)) return named
   const forms = `a job's id, or the path that put has returned, below ${entriesOf(queue)}${call === 'runNow' ? '' : ', or { deduplicationKey }'}`
   throw new ZooKeeperError('BAD_ARGUMENTS', `${call} needs ${forms}, and got ${JSON.stringify(job)}`)
 }
 
-async function selectEntries(queue: JobQueue, jobs: NonNullable<JobSelector>, signal: AbortSignal): Promise<EntryName[]> {
+async function selectEntries(
+  queue: JobLocation,
+  jobs: NonNullable<JobSelector>,
+  signal: AbortSignal,
+): Promise<layouts.JobName[]> {
   if (typeof jobs === 'string') {
     // Try a path without reading the queue, because most jobs have not been renamed.
     const entry = entryAt(queue, jobs, 'cancel') ?? (await findEntry(queue, jobs, 'cancel', signal))
     return entry === null ? [] : [entry]
   }
-  const key = deduplicationKeyPrefix(jobs.deduplicationKey)
-  await unlessAborted(signal, EntryWriter.of(queue.zk, queue.path).settled(key))
+  const key = layouts.keyPrefix(jobs.deduplicationKey)
+  await unlessAborted(signal, JobWriter.of(queue.zk, queue.path).settled(key))
   return await lookUp(queue, 'key', key, signal)
 }
 
-/** Follows an entry through its retries, and through `endDelay`, which can change its rank. */
+/** Follows a job through its retries, and through `endDelay`, which can change its rank. */
 async function presentEntry(
   queue: QueueLocation,
-  { name, firstName }: EntryName,
+  { name, firstName }: layouts.JobName,
   signal: AbortSignal,
-): Promise<EntryName | null> {
-  const entries = await lookUp(queue, 'id', jobIdOf(name), signal)
-  const isSame = (other: EntryName): boolean => layouts.withRank(other.firstName, 0) === layouts.withRank(firstName, 0)
+): Promise<layouts.JobName | null> {
+  const entries = await lookUp(queue, 'id', layouts.jobIdOf(name), signal)
+  const isSame = (other: layouts.JobName): boolean => layouts.withRank(other.firstName, 0) === layouts.withRank(firstName, 0)
   return entries.find((other) => other.name === name) ?? entries.find(isSame) ?? null
 }
 
-/** The entries with an id or a key, as new as the call. */
+/** The jobs with an id or a key, as new as the call. */
 async function lookUp(
   queue: QueueLocation,
   by: queues.JobQuery<'find'>['by'],
   text: string,
   signal: AbortSignal,
-): Promise<EntryName[]> {
+): Promise<layouts.JobName[]> {
   await retryAcrossSessions(queue.zk, signal, () => queue.zk.sync(entriesOf(queue)))
   const [names = []] = await queue.extension.ask({ kind: 'find', by, texts: [text] }, signal)
-  return names.flatMap((name) => parseEntryName(name) ?? [])
+  return names.flatMap((name) => layouts.parseJobName(name) ?? [])
 }
 
-/** The operation that creates an entry again, due at `dueMs`, with its data, ACL and attempts. Null if the entry is gone. */
+/** The operation that creates a job again, due at `dueMs`, with its data, ACL and attempts. Null if the job is gone. */
 async function copyOf(
-  queue: JobQueue,
-  entry: EntryName,
+  queue: JobLocation,
+  entry: layouts.JobName,
   firstName: string,
   dueMs: number,
   signal: AbortSignal,
 ): Promise<TransactionOperation | null> {
-  const [zk, path] = [queue.zk, `${entriesOf(queue)}/${entry.name}`]
+  const zk = queue.zk
+  const path = `${entriesOf(queue)}/${entry.name}`
   const [node, own] = await Promise.all([
     readNode(zk, path, signal),
     retryAcrossSessions(zk, signal, () => lastingAcl(zk, path)).catch((error: unknown) =>
@@ -194,15 +203,15 @@ async function copyOf(
   const attempts = entry.attempts + Math.max(0, layouts.claimCountOf(node.stat))
   return {
     type: 'create',
-    path: `${entriesOf(queue)}/${retryEntryName({ firstName, attempts: 0, retryAtMs: 0 }, attempts, dueMs)}`,
+    path: `${entriesOf(queue)}/${layouts.retryName({ firstName, attempts: 0, retryAtMs: 0 }, attempts, dueMs)}`,
     data: node.isNull ? null : node.data,
     acl: hasHiddenPasswords(own) ? queue.acl : own,
   }
 }
 
-/** Deletes an entry and its claim together, so that no consumer can take it in between. Returns false if either is missing. */
+/** Deletes a job and its claim together, so that no worker can take it in between. Returns false if either is missing. */
 async function deleteWithClaim(
-  { zk, path }: JobQueue,
+  { zk, path }: JobLocation,
   name: string,
   changes: WriteOutcomeTracker,
   signal: AbortSignal,
@@ -219,9 +228,9 @@ async function deleteWithClaim(
   }
 }
 
-/** Deletes entries in one transaction, unless one of them is claimed or missing. */
+/** Deletes jobs in one transaction, unless one of them is claimed or missing. */
 export async function removeUnclaimed(
-  queue: JobQueue,
+  queue: JobLocation,
   removals: readonly Removal[],
   changes: WriteOutcomeTracker,
   signal: AbortSignal,
@@ -233,8 +242,8 @@ export async function removeUnclaimed(
     ...inner,
     { type: 'delete', path: node },
   ]
-  // Create and delete one claim node twice. Otherwise idle consumers would mistake a cancel plus a put for a finished job: see
-  // `EntryProbe`.
+  // Create and delete one claim node twice. Otherwise idle workers would mistake a cancel plus a put for a finished job: see
+  // `JobProbe`.
   const claiming = [...removals, ...removals.slice(0, 1)].flatMap(({ name }) => within(`${claims}/${name}`))
   const rest = removals.flatMap(({ more }) => more)
   for (;;) {

@@ -6,9 +6,8 @@ import { releaseLeaseOnDispose } from '../../lock/lease.ts'
 import { childPath, readNode } from '../../nodes/directory.ts'
 import { unlessAborted, type WaitOptions, withRecipeTimeout } from '../../session/cancellation.ts'
 import { retryAcrossSessions } from '../../session/retry.ts'
-import { type EntryName, jobIdOf, parseEntryName } from '../entry-name.ts'
-import { EntryQueue, type Job } from '../entry-queue.ts'
 import { type Failure, failureReasonPath, readFailure, sweepFailureReasons } from '../failure-reasons.ts'
+import { type Job, JobQueue } from '../job-queue.ts'
 import { QueueExtension } from '../queue-extension.ts'
 import type { TakenEntry } from '../take/taken-entry.ts'
 import { findByKey, findEntry, type JobSelector } from './cancel-jobs.ts'
@@ -16,9 +15,9 @@ import { type JobState, jobStateOf, type ListedJob, pagesOf, readListedJob, type
 
 /** The jobs of a queue, by state. */
 export interface JobCounts {
-  /** Jobs that a consumer can take now. */
+  /** Jobs that a worker can take now. */
   readonly waiting: number
-  /** Jobs that a consumer has claimed. */
+  /** Jobs that a worker has claimed. */
   readonly running: number
   /** Jobs that are not due yet, including retries. */
   readonly delayed: number
@@ -60,21 +59,21 @@ type FailedJobOf<T> = TypedFailedJob<Job<T, Uint8Array>>
 /** The most jobs that `failures` returns, because it reads their data. */
 const FAILURES_MAX = 1_000
 
-export async function countJobs<T>(queue: EntryQueue<T>, signal: AbortSignal): Promise<JobCounts> {
+export async function countJobs<T>(queue: JobQueue<T>, signal: AbortSignal): Promise<JobCounts> {
   const { zk, path } = queue
   const nowMs = zk.runtime.clock.nowMs()
   const [{ oldest, eldest, waiting, running, delayed }, failed] = await Promise.all([
     queue.extension.ask({ kind: 'count', nowMs, isRankTime: queue.isRankTime }, signal),
     new QueueExtension(zk, `${path}/${layouts.DEAD_LETTER_DIRECTORY}`).ask({ kind: 'size' }, signal),
   ])
-  const read = async (entry: EntryName): Promise<{ readonly entry: EntryName; readonly ctime: number }[]> => {
+  const read = async (entry: layouts.JobName): Promise<{ readonly entry: layouts.JobName; readonly ctime: number }[]> => {
     const stat = await retryAcrossSessions(zk, signal, () =>
       zk.exists(childPath(`${path}/${layouts.ENTRIES_DIRECTORY}`, entry.name)),
     ).catch((error: unknown) => (isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error)))
-    // A consumer may have finished the job meanwhile.
+    // A worker may have finished the job meanwhile.
     return stat === null ? [] : [{ entry, ctime: stat.ctime }]
   }
-  const jobs = (await Promise.all([...oldest, ...eldest].flatMap((name) => parseEntryName(name) ?? []).map(read))).flat()
+  const jobs = (await Promise.all([...oldest, ...eldest].flatMap((name) => layouts.parseJobName(name) ?? []).map(read))).flat()
   const ageOf = (times: number[]): number | null => (times.length === 0 ? null : Math.max(0, nowMs - Math.min(...times)))
   const waitingSince = jobs
     .filter(({ entry }) => oldest.includes(entry.name))
@@ -86,16 +85,22 @@ export async function countJobs<T>(queue: EntryQueue<T>, signal: AbortSignal): P
 
 /** Finds a job by its id, its key, or a path that it has had. */
 export async function findJob<T>(
-  queue: EntryQueue<T>,
+  queue: JobQueue<T>,
   job: NonNullable<JobSelector>,
   signal: AbortSignal,
 ): Promise<FoundJob<Job<T, Uint8Array>> | null> {
-  const [{ zk, path }, failed] = [queue, new EntryQueue(...queue.failed)]
-  const find = (where: EntryQueue<T> | EntryQueue): Promise<EntryName | null> => {
+  const { zk, path } = queue
+  const failed = new JobQueue(...queue.failed)
+  const find = (where: JobQueue<T> | JobQueue): Promise<layouts.JobName | null> => {
     if (typeof job !== 'string') return findByKey(where, where === failed ? 'last key' : 'key', job.deduplicationKey, signal)
     // A path names the job only in its own directory.
     const isFailedPath = job.startsWith(`${failed.path}/${layouts.ENTRIES_DIRECTORY}/`)
-    return findEntry(where, job.startsWith('/') && isFailedPath !== (where === failed) ? jobIdOf(job) : job, 'job', signal)
+    return findEntry(
+      where,
+      job.startsWith('/') && isFailedPath !== (where === failed) ? layouts.jobIdOf(job) : job,
+      'job',
+      signal,
+    )
   }
   // A job that is requeued between the first two searches is in neither result, so both run twice.
   for (let misses = 0; misses < 2;) {
@@ -118,8 +123,8 @@ export async function findJob<T>(
 }
 
 /** The oldest jobs of the queue `failed`. */
-export function readOldestFailedJobs<T>(queue: EntryQueue<T>, options: WaitOptions | undefined): Promise<FailedJobOf<T>[]> {
-  const failed = new EntryQueue(...queue.failed)
+export function readOldestFailedJobs<T>(queue: JobQueue<T>, options: WaitOptions | undefined): Promise<FailedJobOf<T>[]> {
+  const failed = new JobQueue(...queue.failed)
   return withRecipeTimeout(failed.zk, `reading ${failed.path}`, options, async (signal) => {
     const names = await Array.fromAsync(failedNames(failed, (task) => task(signal), FAILURES_MAX))
     return await readJobs(queue, failed, names.flat(), signal)
@@ -127,14 +132,14 @@ export function readOldestFailedJobs<T>(queue: EntryQueue<T>, options: WaitOptio
 }
 
 /** Yields only the jobs that are in `failed` at the start, so a loop that requeues them ends even if they fail again. */
-export async function* allFailures<T>(queue: EntryQueue<T>, signal: AbortSignal | undefined): AsyncGenerator<FailedJobOf<T>> {
-  const failed = new EntryQueue(...queue.failed)
+export async function* allFailures<T>(queue: JobQueue<T>, signal: AbortSignal | undefined): AsyncGenerator<FailedJobOf<T>> {
+  const failed = new JobQueue(...queue.failed)
   const step = stepsOf(failed.zk, `reading ${failed.path}`, signal)
   for await (const names of failedNames(failed, step, Number.POSITIVE_INFINITY))
     yield* await step((signal) => readJobs(queue, failed, names, signal))
 }
 
-async function* failedNames(failed: EntryQueue, step: Steps, countMax: number): AsyncGenerator<EntryName[]> {
+async function* failedNames(failed: JobQueue, step: Steps, countMax: number): AsyncGenerator<layouts.JobName[]> {
   await step((signal) => unlessAborted(signal, sweepFailureReasons(failed.zk, failed.path)))
   let left = countMax
   for await (const names of pagesOf(failed, 'all', null, step)) {
@@ -144,16 +149,16 @@ async function* failedNames(failed: EntryQueue, step: Steps, countMax: number): 
 }
 
 async function readJobs<T>(
-  queue: EntryQueue<T>,
-  failed: EntryQueue,
-  names: readonly EntryName[],
+  queue: JobQueue<T>,
+  failed: JobQueue,
+  names: readonly layouts.JobName[],
   signal: AbortSignal,
 ): Promise<FailedJobOf<T>[]> {
   const jobs = await unlessAborted(signal, Promise.all(names.map((name) => readFailedJob(failed, name))))
   return jobs.filter((job) => job !== null).map((job) => ({ ...job, decode: () => queue.decode(job.data) }))
 }
 
-export async function readFailedJob(failed: EntryQueue, name: EntryName): Promise<FailedJob | null> {
+export async function readFailedJob(failed: JobQueue, name: layouts.JobName): Promise<FailedJob | null> {
   const { zk } = failed
   const path = childPath(`${failed.path}/${layouts.ENTRIES_DIRECTORY}`, name.name)
   const node = await readNode(zk, path, null)
@@ -170,7 +175,7 @@ export async function readFailedJob(failed: EntryQueue, name: EntryName): Promis
       })
   const failure = await readFailure(zk, failureReasonPath(failed.path, name), node.stat)
   return {
-    id: jobIdOf(path),
+    id: layouts.jobIdOf(path),
     path,
     data: node.data,
     ...failure,

@@ -7,8 +7,7 @@ import * as queues from '@tskeeper/protocol/queues'
 import { nodeNameOf, readNode } from '../../nodes/directory.ts'
 import { withRecipeTimeout } from '../../session/cancellation.ts'
 import { retryAcrossSessions } from '../../session/retry.ts'
-import { type EntryName, isDelayed, parseEntryName } from '../entry-name.ts'
-import type { EntryQueue, Job } from '../entry-queue.ts'
+import type { Job, JobQueue } from '../job-queue.ts'
 
 /** The states of the jobs in a queue, as `jobCounts` counts them. Failed jobs are in a queue of their own. */
 export type JobState = 'waiting' | 'delayed' | 'running'
@@ -75,11 +74,11 @@ export function jobIdOf(path: string | null): string | null {
 }
 
 export async function* listJobs<T>(
-  queue: EntryQueue<T>,
+  queue: JobQueue<T>,
   state: JobState,
   { limit = Number.POSITIVE_INFINITY, after, signal }: JobListOptions,
 ): AsyncGenerator<ListedJob<Job<T, Uint8Array>>> {
-  if (after !== undefined && parseEntryName(nodeNameOf(after)) === null)
+  if (after !== undefined && layouts.parseJobName(nodeNameOf(after)) === null)
     throw new ZooKeeperError('BAD_ARGUMENTS', `after must be the path of a listed job, and is ${JSON.stringify(after)}`)
   const step = stepsOf(queue.zk, `listing the jobs of ${queue.path}`, signal)
   let wanted = limit
@@ -103,21 +102,21 @@ export function stepsOf(zk: ZooKeeper, what: string, signal: AbortSignal | undef
   return (task) => withRecipeTimeout(zk, what, signal === undefined ? {} : { signal }, task)
 }
 
-/** The entries in a state, a few at a time. It leaves out those that are put after its start, so it ends however fast they come. */
+/** The jobs in a state, a few at a time. It leaves out those that are put after its start, so it ends however fast they come. */
 export async function* pagesOf<T>(
-  { zk, path, extension, isRankTime }: EntryQueue<T>,
+  { zk, path, extension, isRankTime }: JobQueue<T>,
   state: queues.JobQuery<'page'>['state'],
   first: string | null,
   step: Steps,
   size: number = PAGE,
-): AsyncGenerator<EntryName[]> {
+): AsyncGenerator<layouts.JobName[]> {
   const query = { kind: 'page', state, nowMs: zk.runtime.clock.nowMs(), isRankTime, count: NAMES_PAGE } as const
   let after = first
   let zxid: number | null = null
   do {
     const page: queues.JobQueries['page']['answer'] = await step((signal) => extension.ask({ ...query, after, zxid }, signal))
-    const entries = page.names.flatMap((name) => parseEntryName(name) ?? [])
-    // The client may have moved to a member without an index, whose listing also shows the later entries.
+    const entries = page.names.flatMap((name) => layouts.parseJobName(name) ?? [])
+    // The client may have moved to a member without an index, whose listing also shows the later jobs.
     const zxidMax = page.zxid === null ? zxid : null
     for (let start = 0; start < entries.length; start += size) {
       const part = entries.slice(start, start + size)
@@ -127,15 +126,15 @@ export async function* pagesOf<T>(
   } while (after !== null)
 }
 
-/** Also leaves out the entries whose ACL hides when they were created. */
+/** Also leaves out the jobs whose ACL hides when they were created. */
 async function createdUntil(
   zk: ZooKeeper,
   queue: string,
-  entries: EntryName[],
+  entries: layouts.JobName[],
   zxid: number,
   signal: AbortSignal,
-): Promise<EntryName[]> {
-  const statOf = ({ name }: EntryName) =>
+): Promise<layouts.JobName[]> {
+  const statOf = ({ name }: layouts.JobName) =>
     retryAcrossSessions(zk, signal, () => zk.exists(`${queue}/${layouts.ENTRIES_DIRECTORY}/${name}`)).catch((error: unknown) =>
       isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error),
     )
@@ -149,9 +148,9 @@ export function jobStateOf(isClaimed: boolean, dueMs: number, nowMs: number): Jo
 
 /** Returns null if the job has ended since it was listed. */
 export async function readListedJob<T>(
-  queue: EntryQueue<T>,
+  queue: JobQueue<T>,
   state: JobState,
-  entry: EntryName,
+  entry: layouts.JobName,
   signal: AbortSignal,
 ): Promise<ListedJob<Job<T, Uint8Array>> | null> {
   const path = `${queue.path}/${layouts.ENTRIES_DIRECTORY}/${entry.name}`
@@ -172,7 +171,7 @@ export async function readListedJob<T>(
     data: node?.data ?? null,
     queuedAtMs: node?.stat.ctime ?? null,
     firstDueMs: node === undefined ? entry.idTimeMs || null : layouts.firstDueMs(entry, node.stat.ctime, queue.isRankTime),
-    dueMs: isDelayed({ retryAtMs: dueMs }) ? dueMs : null,
+    dueMs: layouts.isDelayed({ retryAtMs: dueMs }) ? dueMs : null,
     attempts: entry.attempts + (node === undefined ? 0 : Math.max(0, layouts.claimCountOf(node.stat))),
     worker: claim === undefined ? null : workerOf(claim),
   }

@@ -19,12 +19,11 @@ import { ensureDirectory, listDirectory, nodeNameOf, readNode } from '../../node
 import { hasHiddenPasswords, lastingAcl } from '../../nodes/existing-acl.ts'
 import { retryAcrossSessions } from '../../session/retry.ts'
 import { WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
-import { compareEntries, type EntryName, jobIdOf, parseEntryName, requeuedEntryName } from '../entry-name.ts'
-import { EntryQueue } from '../entry-queue.ts'
 import { failureReasonPath } from '../failure-reasons.ts'
+import { JobQueue } from '../job-queue.ts'
 import { hasQueueParts } from '../parent-of-queues.ts'
 import { settingAcl } from '../queue-setting.ts'
-import { type JobQueue, type Removal, removeUnclaimed } from './cancel-jobs.ts'
+import { type JobLocation, type Removal, removeUnclaimed } from './cancel-jobs.ts'
 import { readFailedJob } from './job-inspection.ts'
 import { NAMES_PAGE, pagesOf, type Steps, stepsOf } from './job-listing.ts'
 
@@ -40,7 +39,7 @@ const OPERATION_BYTES = 64
 
 type Progress = queues.JobProgress
 
-export function maintenanceOf<T>(queue: EntryQueue<T>): queues.QueueMaintenance {
+export function maintenanceOf<T>(queue: JobQueue<T>): queues.QueueMaintenance {
   const step = stepsOf(queue.zk, `maintaining ${queue.path}`, undefined)
   return {
     summary: () => step((signal) => summaryOf(queue, signal)),
@@ -50,9 +49,10 @@ export function maintenanceOf<T>(queue: EntryQueue<T>): queues.QueueMaintenance 
   }
 }
 
-async function summaryOf<T>(queue: EntryQueue<T>, signal: AbortSignal): Promise<queues.QueueSummary | null> {
+async function summaryOf<T>(queue: JobQueue<T>, signal: AbortSignal): Promise<queues.QueueSummary | null> {
   type Answer<Kind extends 'count' | 'page'> = queues.JobQueries[Kind]['answer']
-  const [{ extension }, clock] = [queue, { nowMs: queue.zk.runtime.clock.nowMs(), isRankTime: queue.isRankTime }]
+  const { extension } = queue
+  const clock = { nowMs: queue.zk.runtime.clock.nowMs(), isRankTime: queue.isRankTime }
   const [counts, page] = await Promise.all([
     extension.read<Answer<'count'>>({ kind: 'count', ...clock }, signal),
     extension.read<Answer<'page'>>(
@@ -63,7 +63,7 @@ async function summaryOf<T>(queue: EntryQueue<T>, signal: AbortSignal): Promise<
   return counts && page && { waiting: counts.waiting, running: counts.running, delayed: counts.delayed, firstNames: page.names }
 }
 
-async function cancelAll<T>(queue: EntryQueue<T>, step: Steps, progress: Progress): Promise<void> {
+async function cancelAll<T>(queue: JobQueue<T>, step: Steps, progress: Progress): Promise<void> {
   const { zk, path, extension } = queue
   // A job that runs during the question was not asked about, so it stays even if it is released.
   let running: ReadonlySet<string> = new Set()
@@ -78,30 +78,32 @@ async function cancelAll<T>(queue: EntryQueue<T>, step: Steps, progress: Progres
   for await (const page of afterFirst(pagesOf(queue, 'all', null, step, NAMES_PAGE), confirm)) {
     const removals = page.flatMap(({ name }) => (running.has(name) ? [] : { name, more: [] }))
     await forEach(await removeInBatches(queue.jobs, removals, step, progress), async (name) => {
-      if (await queue.cancel(`${entriesOf(queue)}/${name}`, undefined)) progress.onChanged(jobIdOf(name))
+      if (await queue.cancel(`${entriesOf(queue)}/${name}`, undefined)) progress.onChanged(layouts.jobIdOf(name))
     })
   }
 }
 
 async function changeFailed<T>(
-  queue: EntryQueue<T>,
+  queue: JobQueue<T>,
   action: 'requeue' | 'discard',
   words: Set<string>,
   step: Steps,
   progress: Progress,
 ): Promise<string[]> {
-  const [[zk, path], isAll] = [queue.failed, words.delete('all')]
+  const [zk, path] = queue.failed
+  const isAll = words.delete('all')
   // With a known ACL, a discard needs only its claim. At a full quota, a pause may have left no space for the protecting node.
   const acl = action === 'discard' ? await step((signal) => settingAcl(zk, path, OPEN_ACL, signal)) : null
-  const failed = new EntryQueue(zk, path, acl === null ? {} : { acl })
+  const failed = new JobQueue(zk, path, acl === null ? {} : { acl })
   let protecting: Promise<void> | undefined
   const changeOne = async (name: string): Promise<void> => {
-    const job = await readFailedJob(failed, parseEntryName(name) as EntryName)
+    const job = await readFailedJob(failed, layouts.parseJobName(name) as layouts.JobName)
     if (job === null) return
     if (acl === null) await (protecting ??= step((signal) => protectClaimsDirectory(zk, path, signal)))
     progress[(await job[action]()) ? 'onChanged' : 'onTaken']?.(job.id)
   }
-  const [named, unknown] = [new Set<string>(), [] as string[]]
+  const named = new Set<string>()
+  const unknown = [] as string[]
   for (const word of words) {
     // Requeuing the wrong copy loses nothing, so it takes the first.
     const name = await step((signal) => findFailed(failed, word, isAll || action === 'requeue', signal))
@@ -127,7 +129,10 @@ async function changeFailed<T>(
 }
 
 /** Runs `task` once the first page has fixed which jobs the iteration yields. */
-async function* afterFirst(pages: AsyncGenerator<EntryName[]>, task: () => Promise<void>): AsyncGenerator<EntryName[]> {
+async function* afterFirst(
+  pages: AsyncGenerator<layouts.JobName[]>,
+  task: () => Promise<void>,
+): AsyncGenerator<layouts.JobName[]> {
   const first = await pages.next()
   if (first.done === true) return
   await task()
@@ -136,23 +141,20 @@ async function* afterFirst(pages: AsyncGenerator<EntryName[]>, task: () => Promi
 }
 
 /** The name of the failed job with this id or path. Copies of a job share its id. */
-async function findFailed(
-  failed: EntryQueue,
-  word: string,
-  takesFirst: boolean,
-  signal: AbortSignal,
-): Promise<string | undefined> {
-  const [names = []] = await failed.extension.ask({ kind: 'find', by: 'id', texts: [jobIdOf(word)] }, signal)
-  const entries = names.flatMap((name) => parseEntryName(name) ?? []).sort(compareEntries)
-  const paths = entries.map(({ name }) => `${entriesOf(failed)}/${name}`).filter((path) => [path, jobIdOf(path)].includes(word))
+async function findFailed(failed: JobQueue, word: string, takesFirst: boolean, signal: AbortSignal): Promise<string | undefined> {
+  const [names = []] = await failed.extension.ask({ kind: 'find', by: 'id', texts: [layouts.jobIdOf(word)] }, signal)
+  const entries = names.flatMap((name) => layouts.parseJobName(name) ?? []).sort(layouts.compareJobs)
+  const paths = entries
+    .map(({ name }) => `${entriesOf(failed)}/${name}`)
+    .filter((path) => [path, layouts.jobIdOf(path)].includes(word))
   if (paths.length <= 1 || takesFirst) return paths[0] && nodeNameOf(paths[0])
   throw new ZooKeeperError('BAD_ARGUMENTS', [`Several failed jobs have the id ${word}:`, ...paths].join('\n  '))
 }
 
 /** For each failed job, what deletes it and its reason, and copies it into `target` if given. Null for a job that needs a claim. */
 async function removalsOf(
-  { zk, path }: EntryQueue,
-  jobs: readonly EntryName[],
+  { zk, path }: JobQueue,
+  jobs: readonly layouts.JobName[],
   target: string | null,
   signal: AbortSignal,
 ): Promise<(Removal | null)[]> {
@@ -168,8 +170,10 @@ async function removalsOf(
     target === null || ensureDirectoryLike(zk, target, entries, signal),
   ])
   const reasonCount = reasons?.numChildren ?? 0
-  const removalOf = async (job: EntryName): Promise<Removal | null> => {
-    const [{ name }, node, reason] = [job, `${entries}/${job.name}`, failureReasonPath(path, job)]
+  const removalOf = async (job: layouts.JobName): Promise<Removal | null> => {
+    const { name } = job
+    const node = `${entries}/${job.name}`
+    const reason = failureReasonPath(path, job)
     if (reason === null || !hasTarget) return null
     // Usually all jobs have a reason, or none. A wrong guess only fails the batch.
     const hasReason = reasonCount > 0 && (reasonCount >= (own?.numChildren ?? 0) || (await statOf(reason)) !== null)
@@ -178,7 +182,7 @@ async function removalsOf(
     const reading = Promise.all([readNode(zk, node, signal), retryAcrossSessions(zk, signal, () => lastingAcl(zk, node))])
     const [value, acl] = (await unless(['NO_NODE', 'NO_AUTH'], reading)) ?? [null, []]
     if (value === null || hasHiddenPasswords(acl)) return null
-    more.push({ type: 'create', path: `${target}/${requeuedEntryName(job)}`, data: value.isNull ? null : value.data, acl })
+    more.push({ type: 'create', path: `${target}/${layouts.requeuedName(job)}`, data: value.isNull ? null : value.data, acl })
     return { name, version: value.stat.version, more, byteCount: value.data.length + JSON.stringify(acl).length }
   }
   return await Promise.all(jobs.map(removalOf))
@@ -186,13 +190,15 @@ async function removalsOf(
 
 /** Returns the names of the jobs whose transaction was refused. */
 async function removeInBatches(
-  queue: JobQueue,
+  queue: JobLocation,
   removals: readonly Removal[],
   step: Steps,
   progress: Progress,
 ): Promise<string[]> {
-  const [{ zk }, entries] = [queue, entriesOf(queue)]
-  const [batches, refused] = [[] as Removal[][], [] as string[]]
+  const { zk } = queue
+  const entries = entriesOf(queue)
+  const batches = [] as Removal[][]
+  const refused = [] as string[]
   const operationBytes = OPERATION_BYTES + encodeText(zk.chroot + entries).length
   let byteCount = Number.POSITIVE_INFINITY
   for (const removal of removals) {
@@ -204,11 +210,13 @@ async function removeInBatches(
     const outcome = await removeUnclaimed(queue, batch, changes, signal).catch((error: unknown) =>
       isZooKeeperError(error) && !error.mayHaveBeenApplied && !signal.aborted ? null : Promise.reject(error),
     )
-    if (outcome === 'deleted') return batch.forEach(({ name }) => progress.onChanged(jobIdOf(name)))
+    if (outcome === 'deleted') return batch.forEach(({ name }) => progress.onChanged(layouts.jobIdOf(name)))
     // After a lost reply, a job that is gone counts as changed.
     const isGone = async (name: string): Promise<boolean> =>
       changes.count > 0 && (await retryAcrossSessions(zk, signal, () => zk.exists(`${entries}/${name}`))) === null
-    await forEach(batch, async ({ name }) => ((await isGone(name)) ? progress.onChanged(jobIdOf(name)) : refused.push(name)))
+    await forEach(batch, async ({ name }) =>
+      (await isGone(name)) ? progress.onChanged(layouts.jobIdOf(name)) : refused.push(name),
+    )
   }
   await forEach(batches, (batch) => step((signal) => commit(batch, new WriteOutcomeTracker(), signal)))
   return refused

@@ -1,6 +1,6 @@
 // The puts and operations that commit with a job's acknowledgement. They follow the job's own deletes in a transaction of their own:
 //
-//   delete claim | delete entry | puts and operations, in the order of their calls | for each target with keys: its fence | markers
+//   delete claim | delete job | puts and operations, in the order of their calls | for each target with keys: its fence | markers
 //
 // So the index of a failed operation tells a lost claim from a refused write, and a job may put its own key again.
 
@@ -13,12 +13,12 @@ import { ensureDirectory, rootClientOf } from '../../nodes/directory.ts'
 import { isQuotaOrMemoryError, isSessionExpiredError, isTransientError } from '../../session/retry.ts'
 import { QueueExtension } from '../queue-extension.ts'
 import { admitAttachedPuts } from '../quota-reserve.ts'
-import { creationOf, EntryWriter, LOSSES_MAX, type NewQueueEntry, SMALL_DATA_BYTES } from './entry-writer.ts'
+import { creationOf, JobWriter, LOSSES_MAX, type NewJob, SMALL_DATA_BYTES } from './job-writer.ts'
 
 /** A job for a queue, as its `put` would add it. */
 export interface AttachedPut {
   readonly queue: string
-  readonly entry: NewQueueEntry
+  readonly entry: NewJob
 }
 
 /** Any of the three queues. */
@@ -27,12 +27,14 @@ export interface QueueWithPut {
   put(job: never, options: never): Promise<string | null>
 }
 
-/** The method by which a queue checks and encodes the arguments of `put`. Registered, because a program may load two copies of this package. */
+/**
+ * The method by which a queue checks and encodes the arguments of `put`. Registered, because a program may load two copies of this package.
+ */
 export const PREPARE_PUT: unique symbol = Symbol.for('tskeeper.recipes.preparePut')
 
 /** Throws `BAD_ARGUMENTS` unless `zk` can make this put. */
 export function attachedPutOf(zk: ZooKeeper, queue: QueueWithPut, put: readonly unknown[]): AttachedPut {
-  const prepared: { zk: ZooKeeper; entry: NewQueueEntry } | undefined = Object(queue)[PREPARE_PUT]?.(...put)
+  const prepared: { zk: ZooKeeper; entry: NewJob } | undefined = Object(queue)[PREPARE_PUT]?.(...put)
   if (prepared === undefined)
     throw new ZooKeeperError(
       'BAD_ARGUMENTS',
@@ -93,7 +95,7 @@ export class AttachedWrites {
     try {
       using admissions = new DisposableStack()
       for (const [queue, all] of targets) {
-        const writer = EntryWriter.of(this.#zk, queue)
+        const writer = JobWriter.of(this.#zk, queue)
         admissions.use(writer.hold())
         const acl = all[0]?.entry.acl ?? []
         admissions.use(await admitAttachedPuts(this.#zk, this.#source, queue, all.length, acl, () => writer.receipt(acl)))
@@ -120,7 +122,7 @@ export class AttachedWrites {
     const byLeader = new Set<string>()
     const opCount = own.length + this.#writes.length + GUARDS_PER_QUEUE * keyed.size
     if (keyed.size <= queues.MARKERS_MAX && opCount <= queues.MARKED_OPS_MAX)
-      for (const queue of keyed) if (await EntryWriter.of(zk, queue).hasExtension()) byLeader.add(queue)
+      for (const queue of keyed) if (await JobWriter.of(zk, queue).hasExtension()) byLeader.add(queue)
     const attempt = async (): Promise<boolean> => {
       const { writes, guards } = await this.#plan(own, keyed, byLeader)
       const operations = [...own, ...writes.keys(), ...guards.keys()]
@@ -129,7 +131,8 @@ export class AttachedWrites {
         return true
       } catch (error) {
         const failed = error instanceof TransactionError ? operations[error.failedIndex] : undefined
-        const [put, guarded] = [failed && writes.get(failed), failed && guards.get(failed)]
+        const put = failed && writes.get(failed)
+        const guarded = failed && guards.get(failed)
         // The claim's guard and the connection report their errors without an operation, and so does a request that is too large.
         if (failed === undefined && (isZooKeeperError(error, 'NO_NODE') || isZooKeeperError(error, 'ABORTED')))
           this.refusal = null
@@ -149,12 +152,13 @@ export class AttachedWrites {
   }
 
   async #plan(own: readonly TransactionOperation[], keyed: ReadonlySet<string>, byLeader: ReadonlySet<string>): Promise<Plan> {
-    const [guards, taken] = [new Map<TransactionOperation, string>(), new Set<string>()]
+    const guards = new Map<TransactionOperation, string>()
+    const taken = new Set<string>()
     const deleted = own.map(({ path }) => path)
     const targets = Map.groupBy(this.#writes.filter(isPut), ({ queue }) => queue)
     const prepare = async (queue: string): Promise<void> => {
       const entries = targets.get(queue)?.map(({ entry }) => entry) ?? []
-      const writer = EntryWriter.of(this.#zk, queue)
+      const writer = JobWriter.of(this.#zk, queue)
       const receipt = await writer.receipt(entries[0]?.acl ?? [])
       const { keysVersion, present } = await writer.readKeys(entries, byLeader.has(queue), deleted)
       guards.set({ type: 'check', path: receipt, version: -1 }, queue)
@@ -187,7 +191,7 @@ export class AttachedWrites {
   async #afterGuard(queue: string, failed: TransactionOperation, error: unknown, failures: number): Promise<void> {
     const extension = new QueueExtension(this.#zk, queue)
     const isMarker = failed.path === entriesOf(queue)
-    if (isZooKeeperError(error, 'NO_NODE')) EntryWriter.of(this.#zk, queue).forgetReceipt(failed.path)
+    if (isZooKeeperError(error, 'NO_NODE')) JobWriter.of(this.#zk, queue).forgetReceipt(failed.path)
     else if (isMarker && isZooKeeperError(error, 'BAD_VERSION')) extension.noteRefusal()
     // A rival has added a key, or the leader's index is not ready.
     else if (isZooKeeperError(error, isMarker ? 'BAD_ARGUMENTS' : 'BAD_VERSION'))

@@ -25,7 +25,7 @@ export class Acknowledgements {
   }
 
   /**
-   * Makes the first attempt to delete a claim and its entry, for a client that is connected. If the result rejects, the caller repeats its
+   * Makes the first attempt to delete a claim and its job, for a client that is connected. If the result rejects, the caller repeats its
    * own deletes. `repeat` does that early, before the client closes.
    */
   commit(claim: string, entry: string, repeat: () => unknown): Promise<void> {

@@ -1,9 +1,9 @@
-// Counts how often a queue entry has been claimed. The count comes from the entry's Stat: cversion / 2 - aversion.
+// Counts how often a queue job has been claimed. The count comes from the job's Stat: cversion / 2 - aversion.
 //
-// Each claim creates and deletes a child of the entry in one transaction, which adds 2 to `cversion`. This also counts consumers
-// that crash, and leaves no child that would keep other libraries from deleting the entry. To undo a claim that never reached the
-// caller, the client writes the entry's ACL again, which adds 1 to `aversion`. The data's `version` cannot serve as the counter,
-// because consumers may save their progress in the data.
+// Each claim creates and deletes a child of the job in one transaction, which adds 2 to `cversion`. This also counts workers
+// that crash, and leaves no child that would keep other libraries from deleting the job. To undo a claim that never reached the
+// caller, the client writes the job's ACL again, which adds 1 to `aversion`. The data's `version` cannot serve as the counter,
+// because workers may save their progress in the data.
 //
 // If an ACL or a hard quota refuses the child, each client counts its own claims in memory.
 
@@ -21,20 +21,20 @@ export const QUEUE_OPTION_HINTS: UnknownOptionHints = {
   codec: 'pass it to the constructor',
 }
 
-/** The most entries that a client counts in memory. Beyond that, it forgets the least recently claimed. */
+/** The most jobs that a client counts in memory. Beyond that, it forgets the least recently claimed. */
 const REMEMBERED_MAX = 1_000
 
 const countsOfClient = new WeakMap<ZooKeeper, Map<string, number>>()
 
-/** One claim of an entry. */
+/** One claim of a job. */
 export interface JobAttempt {
-  /** The claims under the entry's present name, including this one. */
+  /** The claims under the job's present name, including this one. */
   readonly count: number
   /** Subtracts this claim. Rejects with `NO_AUTH` if the servers counted it and the client lacks the permission `admin`. */
   readonly undo: () => Promise<void>
 }
 
-/** The number of attempts at an entry that ended without a result, for example because the job crashed its process. */
+/** The number of attempts at a job that ended without a result, for example because the job crashed its process. */
 export async function interruptionsOf(zk: ZooKeeper, queue: string, name: string, signal: AbortSignal): Promise<number> {
   // Ignore NO_AUTH here, because the claim that follows will report it.
   const statOf = (directory: string) =>
@@ -43,12 +43,12 @@ export async function interruptionsOf(zk: ZooKeeper, queue: string, name: string
     )
   const stat = await statOf(layouts.ENTRIES_DIRECTORY)
   if (stat === null || layouts.claimCountOf(stat) <= 0) return 0
-  // Check for a live claim: the counted attempt may be another consumer's running one, not an interruption.
+  // Check for a live claim: the counted attempt may be another worker's running one, not an interruption.
   const [claim, entry] = await Promise.all([statOf(layouts.CLAIMS_DIRECTORY), statOf(layouts.ENTRIES_DIRECTORY)])
   return claim === null && entry !== null ? layouts.claimCountOf(entry) : 0
 }
 
-/** Counts a claim. `stat` is the entry's Stat after the claim. `isCounted` says whether the claim created the temporary child. */
+/** Counts a claim. `stat` is the job's Stat after the claim. `isCounted` says whether the claim created the temporary child. */
 export function countJobAttempt(zk: ZooKeeper, path: string, stat: Stat, isCounted: boolean): JobAttempt {
   const counts = countsOfClient.get(rootClientOf(zk)) ?? new Map<string, number>()
   countsOfClient.set(rootClientOf(zk), counts)

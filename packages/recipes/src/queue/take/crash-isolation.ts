@@ -2,11 +2,12 @@
 // never interrupted may run concurrently with a last attempt, so several crashing jobs can still use up the attempts of a healthy one.
 //
 // A job is *interrupted* if an attempt had no result. Usually its worker was killed for another reason, so it runs like any other
-// job, except concurrently with a last attempt of the same consumer. It becomes a *suspect* with its second interruption, or on its own
+// job, except concurrently with a last attempt of the same worker. It becomes a *suspect* with its second interruption, or on its own
 // last attempt. A client runs one suspect at a time, and other jobs fill the remaining slots. Each suspect that succeeds makes a guilty job
-// less likely than a deploy or an outage, and so admits one more at a time, until the session ends. The rules for last attempts never relax.
+// less likely than a deploy or an outage, and so admits one more at a time, until the session ends. The rules for last attempts never
+// relax.
 //
-// Jobs often wait for jobs of other queues. So between two consumers, only interrupted jobs keep each other waiting.
+// Jobs often wait for jobs of other queues. So between two workers, only interrupted jobs keep each other waiting.
 //
 // All this is decided before the claim, because a claim counts as an attempt even while its job only waits for its turn. The worker
 // reserves room for a kind of job, its `Risk`, and says in its terms which kinds it accepts or defers.
@@ -33,11 +34,11 @@ interface Job {
   untilMs: number
 }
 
-/** What all consumers of a client share. */
+/** What all workers of a client share. */
 interface ClientJobs {
   /** The interrupted jobs that the client claims or runs. */
   readonly interrupted: Set<Job>
-  /** The wake-up calls of the consumers that have deferred a job, the longest waiting first. */
+  /** The wake-up calls of the workers that have deferred a job, the longest waiting first. */
   readonly waiting: Map<CrashIsolation, () => void>
   /** How many suspects have succeeded, and in which session. */
   cleared: { readonly sessionId: bigint; readonly count: number }
@@ -91,7 +92,7 @@ export class CrashIsolation {
     return false
   }
 
-  /** Records that a claimed entry runs. */
+  /** Records that a claimed job runs. */
   start(entry: { readonly risk: number }): void {
     const { risk } = entry
     if (risk === 0) return
@@ -108,7 +109,7 @@ export class CrashIsolation {
     if (job === undefined || !this.#client.interrupted.delete(job)) return
     const isCleared = hasSucceeded && has(job.risk, SUSPECT)
     if (isCleared) this.#client.cleared = { sessionId: this.#zk.sessionId, count: this.#clearedCount + 1 }
-    // Wake only as many consumers as may start a job. Waking all at each end would take quadratic time.
+    // Wake only as many workers as may start a job. Waking all at each end would take quadratic time.
     let wakeCount = isCleared ? 2 : 1
     for (const [other, wake] of this.#client.waiting) {
       if (wakeCount-- === 0) break
@@ -117,7 +118,7 @@ export class CrashIsolation {
     }
   }
 
-  /** Resolves when the end of another consumer's job may have made room for a deferred one. */
+  /** Resolves when the end of another worker's job may have made room for a deferred one. */
   untilTurn(): Promise<void> {
     return new Promise((resolve) => this.#client.waiting.set(this, resolve))
   }

@@ -2,8 +2,8 @@
 
 import * as checks from '@tskeeper/client/internal/argument-checks'
 import { inspected } from '@tskeeper/client/internal/callback-errors'
+import { RANK_MAX } from '@tskeeper/protocol/layouts'
 import { rules } from '../../argument-rules.ts'
-import { RANK_MAX } from '../entry-name.ts'
 
 /** A job that is given back never runs out of attempts, so it must not return at once. */
 const DELAY_MS_MIN = 1_000
@@ -57,7 +57,10 @@ export class GiveBackError extends Error {
   }
 }
 
-/** The delay of a `GiveBackError`, 0 if it has none, and null for other errors. Uses the name, because a program may load two copies of this package. */
+/**
+ * The delay of a `GiveBackError`, 0 if it has none, and null for other errors. Uses the name, because a program may load two copies of this
+ * package.
+ */
 export function giveBackDelayOf(error: unknown): number | null {
   return inspected(() => {
     const { name, delayMs } = Object(error)
@@ -66,7 +69,9 @@ export function giveBackDelayOf(error: unknown): number | null {
   }, null)
 }
 
-/** Whether an error or one of its causes is the reason of the aborted signal, or an `AbortError`, which many libraries throw in its place. */
+/**
+ * Whether an error or one of its causes is the reason of the aborted signal, or an `AbortError`, which many libraries throw in its place.
+ */
 export function isAbortBy(error: unknown, signal: AbortSignal | undefined): boolean {
   if (signal?.aborted !== true) return false
   return inspected(() => {

@@ -15,7 +15,7 @@ export class QueueDirectories {
   readonly #zk: ZooKeeper
   readonly #queue: string
   readonly #acl: readonly Acl[]
-  /** The containers that this queue may have created since it last claimed an entry. */
+  /** The containers that this queue may have created since it last claimed a job. */
   readonly #unused = new Set<string>()
 
   constructor(zk: ZooKeeper, queue: string, acl: readonly Acl[]) {
@@ -26,7 +26,8 @@ export class QueueDirectories {
 
   /** The directory may still be missing afterwards, if the call that was creating it was cancelled. */
   async create(name: string, signal: AbortSignal): Promise<void> {
-    const [zk, path] = [this.#zk, `${this.#queue}/${name}`]
+    const zk = this.#zk
+    const path = `${this.#queue}/${name}`
     const creations = creationsOfClient.getOrInsertComputed(rootClientOf(zk), () => new Map())
     const create = (key: string): Promise<unknown> => {
       this.#unused.add(path)

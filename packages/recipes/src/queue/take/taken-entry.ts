@@ -42,15 +42,6 @@ import {
 import { sessionStatus, untilDoneOrSessionMayHaveExpired } from '../../session/session-monitor.ts'
 import { markMaybeApplied, WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
 import type { ContenderNode } from '../../wait-queue/contender-node.ts'
-import {
-  type EntryName,
-  entryNamePrefix,
-  isRepeatedRetry,
-  postponedEntryName,
-  RANK_MAX,
-  requeuedEntryName,
-  retryEntryName,
-} from '../entry-name.ts'
 import { type Failure, failureReasonPath, maybeSweepFailureReasons } from '../failure-reasons.ts'
 import { AttachedWrites, attachedPutOf, type QueueWithPut } from '../put/attached-writes.ts'
 import { hasQuotaForFailureReason, withFreedQuota } from '../quota-reserve.ts'
@@ -59,13 +50,13 @@ import type { JobAttempt } from './attempts.ts'
 import type { QueueSettings } from './crash-isolation.ts'
 import type { WorkerTerms } from './worker-terms.ts'
 
-/** The queue of an entry. */
+/** The queue of a job. */
 export interface SourceQueue extends QueueSettings {
   readonly terms: WorkerTerms
   readonly acknowledgements: Acknowledgements
 }
 
-/** The node that replaces an entry after `retry`, `fail` or `requeue`. */
+/** The node that replaces a job after `retry`, `fail` or `requeue`. */
 interface Successor {
   readonly path: string
   readonly mode: 'persistent' | 'persistent-sequential'
@@ -89,7 +80,7 @@ const FAIL: Rule = {
 }
 const RETRY = waitOptionsRule({
   reason: rules.anything,
-  delayMs: rules.required(rules.duration(rules.number('a number of milliseconds, 0 or more', 0, RANK_MAX))),
+  delayMs: rules.required(rules.duration(rules.number('a number of milliseconds, 0 or more', 0, layouts.RANK_MAX))),
 })
 const NO_DELAY: Rule = rules.lenient(
   'the argument',
@@ -110,25 +101,25 @@ const RELEASE: Rule = {
 }
 
 /**
- * A queue entry that this client has claimed. No other client has it as long as `signal` is not aborted.
+ * A queue job that this client has claimed. No other client has it as long as `signal` is not aborted.
  *
- * `retry` and `fail` move the entry in one transaction. It keeps its data and ACL, and gets a new `path`. They reject if a hard
- * quota does not allow the copy, or if the entry is within about 1 KB plus four times its full path of `jute.maxbuffer`. `process` then
- * holds the claim for the delay. Near a count quota or with a `runningMax`, other jobs need that claim, so it releases the entry and skips
- * it instead. Other consumers may then take it before its delay is over. An exhausted entry that cannot be moved is always skipped.
- * Afterwards, that consumer takes such an entry as if it were at the end of the queue. Each consumer's tries count toward a `rate`.
+ * `retry` and `fail` move the job in one transaction. It keeps its data and ACL, and gets a new `path`. They reject if a hard
+ * quota does not allow the copy, or if the job is within about 1 KB plus four times its full path of `jute.maxbuffer`. `process` then
+ * holds the claim for the delay. Near a count quota or with a `runningMax`, other jobs need that claim, so it releases the job and skips
+ * it instead. Other workers may then take it before its delay is over. An exhausted job that cannot be moved is always skipped.
+ * Afterwards, that worker takes such a job as if it were at the end of the queue. Each worker's tries count toward a `rate`.
  *
- * Give producers and consumers the same option `acl`: a consumer without the permission `admin` needs it to move entries whose
+ * Give producers and workers the same option `acl`: a worker without the permission `admin` needs it to move jobs whose
  * ACL has password hashes, unless the servers let them inherit it (`acl.inherit`). At a hard count quota, or without the permissions
- * `create` and `delete` on an entry, each client counts its own attempts in memory.
+ * `create` and `delete` on a job, each client counts its own attempts in memory.
  */
 export class TakenEntry implements AsyncDisposable {
   static readonly #addFields = makeOwnGetters(this.prototype, 'signal', 'fencingToken')
 
   readonly data: Uint8Array
-  /** The entry's node: the same for every client that takes this entry, until a `retry` or a queue with `attemptsMax` renames it. */
+  /** The job's node: the same for every client that takes this job, until a `retry` or a queue with `attemptsMax` renames it. */
   readonly path: string
-  /** How often consumers have taken the entry, including this time: 1 at first. kazoo's attempts do not count. */
+  /** How often workers have taken the job, including this time: 1 at first. kazoo's attempts do not count. */
   readonly attempt: number
   /**
    * When the job was first due, in milliseconds since 1970 by its producer's clock. Retries do not change it, so it tells the job's age.
@@ -136,7 +127,7 @@ export class TakenEntry implements AsyncDisposable {
    * For a job of kazoo, or one that was stored before release 0.11.0, it is the time of its last retry.
    */
   readonly firstDueMs: number
-  /** Why and when the job failed, for an entry of the queue `failed`. Otherwise null. */
+  /** Why and when the job failed, for a job of the queue `failed`. Otherwise null. */
   readonly failure: Failure | null
   readonly #zk: ZooKeeper
   readonly #node: ContenderNode
@@ -147,7 +138,7 @@ export class TakenEntry implements AsyncDisposable {
   #isDeleted = false
   #attached: AttachedWrites | null = null
   readonly #queue: SourceQueue
-  readonly #name: EntryName
+  readonly #name: layouts.JobName
   readonly #undoAttempt: JobAttempt['undo']
   readonly #takenMs: number
   readonly #endings = new Map<EndReason, Promise<void>>()
@@ -179,7 +170,7 @@ export class TakenEntry implements AsyncDisposable {
     zk: ZooKeeper,
     queue: SourceQueue,
     entry: Pick<TakenEntry, 'path' | 'data' | 'attempt' | 'failure'> &
-      Pick<JobAttempt, 'undo'> & { readonly name: EntryName; readonly ctimeMs: number },
+      Pick<JobAttempt, 'undo'> & { readonly name: layouts.JobName; readonly ctimeMs: number },
     claim: ContenderNode,
   ) {
     this.#zk = zk
@@ -216,7 +207,7 @@ export class TakenEntry implements AsyncDisposable {
   }
 
   /**
-   * Aborted when another client may take the entry: the session may have expired or has ended, or the claim was deleted or
+   * Aborted when another client may take the job: the session may have expired or has ended, or the claim was deleted or
    * released.
    */
   get signal(): AbortSignal {
@@ -240,8 +231,8 @@ export class TakenEntry implements AsyncDisposable {
   }
 
   /**
-   * Larger than the tokens of all earlier consumers of this entry. The resource that the work writes to can use it to reject a
-   * stale consumer.
+   * Larger than the tokens of all earlier workers of this job. The resource that the work writes to can use it to reject a
+   * stale worker.
    */
   get fencingToken(): bigint {
     return this.#node.czxid
@@ -286,15 +277,15 @@ export class TakenEntry implements AsyncDisposable {
   }
 
   /**
-   * Marks the work as done by deleting the entry, provided that this client still has the claim.
+   * Marks the work as done by deleting the job, provided that this client still has the claim.
    *
-   * Rejects with `SESSION_EXPIRED` if the claim was lost. Another client then takes the entry, unless the error has
+   * Rejects with `SESSION_EXPIRED` if the claim was lost. Another client then takes the job, unless the error has
    * `mayHaveBeenApplied` and the deletion did succeed. After a cancelled call (signal, deadline), the deletion continues while
    * the session lives, and another call waits for the same deletion.
    *
    * Attached writes commit with the deletion, or nothing does. If a queue has no room for an attached put, the job is put back for a few
    * seconds without an attempt, and the call rejects with `QUOTA_EXCEEDED` or `SYSTEM_ERROR`. After any other refusal, this client still
-   * has the entry.
+   * has the job.
    */
   acknowledge(options?: WaitOptions): Promise<void> {
     const acknowledging = this.#end('acknowledging', options, null)
@@ -312,26 +303,26 @@ export class TakenEntry implements AsyncDisposable {
   }
 
   /**
-   * Puts the entry back, to be taken again after `delayMs`. Consumers take the entries behind it meanwhile. After the last attempt
-   * that `attemptsMax` allows, it does the same as `fail`. It rejects as `acknowledge` does, and the entry is never lost or doubled.
+   * Puts the job back, to be taken again after `delayMs`. Workers take the jobs behind it meanwhile. After the last attempt
+   * that `attemptsMax` allows, it does the same as `fail`. It rejects as `acknowledge` does, and the job is never lost or doubled.
    *
-   * The entry returns to its old position. But jobs that keep failing must not starve the others: if a second or later attempt is put
-   * back with a delay, this queue object prefers other entries of the same priority for as long as that attempt took, and for at
+   * The job returns to its old position. But jobs that keep failing must not starve the others: if a second or later attempt is put
+   * back with a delay, this queue object prefers other jobs of the same priority for as long as that attempt took, and for at
    * least one claim. Among themselves, such jobs run in the order in which they became due.
    *
-   * The delay depends on the consumers' clocks. kazoo's `LockingQueue` ignores delays and `attemptsMax`.
+   * The delay depends on the workers' clocks. kazoo's `LockingQueue` ignores delays and `attemptsMax`.
    */
   async retry(options: WaitOptions & { readonly delayMs: number; readonly reason?: unknown }): Promise<void> {
     const isLast = this.attempt >= this.#queue.attemptsMax
     const { clock } = this.#zk.runtime
     const retryAtMs = options.delayMs > 0 ? clock.nowMs() + options.delayMs : 0
-    if (isRepeatedRetry({ name: '', attempts: this.attempt, retryAtMs }))
+    if (layouts.isRepeatedRetry({ name: '', attempts: this.attempt, retryAtMs }))
       this.#queue.terms.recordRepeat(this.#name, clock.monotonicMs() - this.#takenMs)
     await this.#end('retrying', options, isLast ? this.#deadLetter(options.reason) : this.#putBack(this.attempt, retryAtMs))
   }
 
   /**
-   * Moves the entry to the end of the queue `failed`, regardless of its attempt count. `reason`, such as an error, is kept as
+   * Moves the job to the end of the queue `failed`, regardless of its attempt count. `reason`, such as an error, is kept as
    * text. Rejects as `acknowledge` does.
    */
   fail(options?: WaitOptions & { readonly reason?: unknown }): Promise<void> {
@@ -339,11 +330,11 @@ export class TakenEntry implements AsyncDisposable {
   }
 
   /**
-   * Moves an entry of the queue `failed` back to its old position in its own queue, where its attempts start at 1 again. It does so even
-   * if another entry has the same deduplication key by now. Rejects as `acknowledge` does.
+   * Moves a job of the queue `failed` back to its old position in its own queue, where its attempts start at 1 again. It does so even
+   * if another job has the same deduplication key by now. Rejects as `acknowledge` does.
    */
   async requeue(options?: WaitOptions): Promise<void> {
-    const name = this.failure === null ? null : requeuedEntryName(this.#name)
+    const name = this.failure === null ? null : layouts.requeuedName(this.#name)
     if (name === null) {
       const message = `${this.path} has not failed: requeue is for the entries of queue.failed, and retry for others`
       throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
@@ -358,7 +349,7 @@ export class TakenEntry implements AsyncDisposable {
   postpone(delayMs: number): Promise<void> {
     const { clock } = this.#zk.runtime
     this.#queue.terms.recordRepeat(this.#name, clock.monotonicMs() - this.#takenMs)
-    const name = postponedEntryName(this.#name, this.attempt - 1, clock.nowMs() + delayMs)
+    const name = layouts.postponedName(this.#name, this.attempt - 1, clock.nowMs() + delayMs)
     return this.#end('retrying', undefined, { path: childPath(parentPathOf(this.path), name), mode: 'persistent' })
   }
 
@@ -367,7 +358,7 @@ export class TakenEntry implements AsyncDisposable {
     try {
       await this.#undoAttempt()
     } catch (error) {
-      // Without the admin permission, the count can be corrected only by renaming the entry. Do that only if `attemptsMax` is
+      // Without the admin permission, the count can be corrected only by renaming the job. Do that only if `attemptsMax` is
       // set, because other programs may rely on a stable path.
       if (!isZooKeeperError(error, 'NO_AUTH') || !Number.isFinite(this.#queue.attemptsMax)) throw error
       await this.#end('retrying', undefined, this.#putBack(this.attempt - 1, 0))
@@ -377,7 +368,7 @@ export class TakenEntry implements AsyncDisposable {
   }
 
   /**
-   * Puts the entry back for others, at its old position. Does nothing after `acknowledge`, `retry` or `fail` has succeeded. Settles at the
+   * Puts the job back for others, at its old position. Does nothing after `acknowledge`, `retry` or `fail` has succeeded. Settles at the
    * latest when the client must assume that the session is lost, as `Lease.release` does.
    *
    * The attempt counts.
@@ -392,13 +383,13 @@ export class TakenEntry implements AsyncDisposable {
     return leaseAsJson(this, key, { id: this.id, attempt: this.attempt, data: this.data })
   }
 
-  /** Puts the entry back unless it was acknowledged. */
+  /** Puts the job back unless it was acknowledged. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.release()
   }
 
   async #release(): Promise<void> {
-    // Errors of `acknowledge`, `retry` and `fail` go to their callers. Here they only mean that the entry still exists.
+    // Errors of `acknowledge`, `retry` and `fail` go to their callers. Here they only mean that the job still exists.
     await Promise.allSettled(this.#endings.values())
     await this.#claim.release()
   }
@@ -452,12 +443,14 @@ export class TakenEntry implements AsyncDisposable {
     void this.#lease?.release()
   }
 
-  /** `earlier` describes a shared transaction that has failed. Its claim may be what the servers missed, and may have a successor by now. */
+  /**
+   * `earlier` describes a shared transaction that has failed. Its claim may be what the servers missed, and may have a successor by now.
+   */
   #replace(successor: Successor | null, earlier: { readonly isAmbiguous: boolean } | null = null): Promise<void> {
     return WriteOutcomeTracker.reported(this.path, (changes) => this.#commitWithRetries(successor, earlier, changes))
   }
 
-  /** Deletes the claim and the entry, and creates the entry's successor, all in one transaction. */
+  /** Deletes the claim and the job, and creates the job's successor, all in one transaction. */
   async #commitWithRetries(
     successor: Successor | null,
     earlier: { readonly isAmbiguous: boolean } | null,
@@ -487,7 +480,7 @@ export class TakenEntry implements AsyncDisposable {
         if (isMissing && error.path === claimPath) this.#claim.noteDeleted()
         pathWithoutParent = isMissing ? [successor?.path, successor?.reason?.path].find((path) => path === error.path) : undefined
         if (pathWithoutParent !== undefined) continue
-        // A missing entry does not prove that the attached writes were made: the job may have been cancelled.
+        // A missing job does not prove that the attached writes were made: the job may have been cancelled.
         if (isAmbiguous && isMissing && attached === null && (await this.#isEntryGone())) break
         isAmbiguous ||= isZooKeeperError(error) && error.mayHaveBeenApplied
         if (isTransientError(error)) await backOffUntilConnected(this.#zk, null, failures)
@@ -520,7 +513,7 @@ export class TakenEntry implements AsyncDisposable {
       ])
       operations.push({ type: 'create', path: successor.path, data, ...options })
       if (reason !== undefined && leftover !== null) operations.push({ type: 'delete', path: reason.path })
-      // The failure reason may quote the entry's data, so its node gets the entry's ACL.
+      // The failure reason may quote the job's data, so its node gets the job's ACL.
       if (reason !== undefined) operations.push({ type: 'create', path: reason.path, data: reason.text, acl: options.acl })
     }
     const ownReason = hasReasons ? failureReasonPath(this.#queue.path, this.#name) : null
@@ -540,7 +533,7 @@ export class TakenEntry implements AsyncDisposable {
   }
 
   /**
-   * Reads the entry's data and ACL from the server: the program may have modified `data`, and the producer's ACL may differ from
+   * Reads the job's data and ACL from the server: the program may have modified `data`, and the producer's ACL may differ from
    * ours.
    */
   async #copy(
@@ -552,8 +545,8 @@ export class TakenEntry implements AsyncDisposable {
   }
 
   /**
-   * Creates the directory for a node. Without the option `acl`, it copies the ACL of the entries' directory, so that the
-   * same clients may delete entries.
+   * Creates the directory for a node. Without the option `acl`, it copies the ACL of the jobs' directory, so that the
+   * same clients may delete jobs.
    */
   async #createDirectory(path: string): Promise<void> {
     const acl = this.#queue.acl === OPEN_ACL ? await this.#copyAcl(parentPathOf(this.path), path) : this.#queue.acl
@@ -576,7 +569,7 @@ export class TakenEntry implements AsyncDisposable {
   }
 
   #putBack(attempts: number, atMs: number): Successor {
-    const name = retryEntryName(this.#name, attempts, atMs)
+    const name = layouts.retryName(this.#name, attempts, atMs)
     return { path: childPath(parentPathOf(this.path), name), mode: 'persistent' }
   }
 
@@ -584,7 +577,7 @@ export class TakenEntry implements AsyncDisposable {
     const failed = `${this.#queue.path}/${layouts.DEAD_LETTER_DIRECTORY}`
     const { firstName } = this.#name
     return {
-      path: `${failed}/${layouts.ENTRIES_DIRECTORY}/${firstName}-${entryNamePrefix(0)}`,
+      path: `${failed}/${layouts.ENTRIES_DIRECTORY}/${firstName}-${layouts.entryPrefix(0)}`,
       mode: 'persistent-sequential',
       ...(reason !== undefined && { reason: { path: `${failed}/reasons/${firstName}`, text: failureReasonText(reason) } }),
     }
@@ -600,7 +593,7 @@ export class TakenEntry implements AsyncDisposable {
 
   async #isEntryGone(): Promise<boolean> {
     const stat = await retryInSession(this.#zk, null, () => this.#zk.exists(this.path))
-    // A node created after our claim is the same job, recreated by `requeue`. The original entry is then gone.
+    // A node created after our claim is the same job, recreated by `requeue`. The original job is then gone.
     return stat === null || stat.czxid > this.fencingToken
   }
 }

@@ -1,37 +1,37 @@
 // What a worker has learned from its own jobs, and tells whoever chooses its next ones (see the protocol's `job-choice.ts`).
 //
-// Jobs that keep failing could take all of a consumer's time. So after such a failure the other entries go first, for as long as the
+// Jobs that keep failing could take all of a worker's time. So after such a failure the other jobs go first, for as long as the
 // failed attempt has taken. And a job that could not be moved keeps its position, where it could use up a rate. So it is skipped for its
 // delay, and then waits as if it were at the queue's end.
 
 import type { ZooKeeper } from '@tskeeper/client'
+import type { JobName } from '@tskeeper/protocol/layouts'
 import * as queues from '@tskeeper/protocol/queues'
-import type { EntryName } from '../entry-name.ts'
 import type { CrashIsolation } from './crash-isolation.ts'
 
 /** The maximum number of priorities in `#turns`, because a program may give each job a different priority. */
 const TURNS_MAX = 1_000
 const NO_RISKS = { attemptsMax: 0, deferred: [] }
 
-/** An entry that could not be moved. */
+/** A job that could not be moved. */
 interface PassedOver {
   /** Until when it is skipped. */
   readonly untilMs: number
-  /** After that, it yields to all other entries until `#claimCount` has this value. */
+  /** After that, it yields to all other jobs until `#claimCount` has this value. */
   readonly untilClaimCount: number
 }
 
 export class WorkerTerms {
-  /** Whether an entry's `rank` is its due time instead of its priority. */
+  /** Whether a job's `rank` is its due time instead of its priority. */
   readonly isRankTime: boolean
-  /** The number of entries when the worker last looked. */
+  /** The number of jobs when the worker last looked. */
   backlogSize = 0
   readonly #zk: ZooKeeper
   readonly #passedOver = new Map<string, PassedOver>()
   /** For each priority, when repeatedly failing jobs stop yielding to other jobs: at the first claim of that priority after this time. */
   readonly #turns = new Map<number, number>()
   #hasClaimed = false
-  /** The number of claims of entries that were not passed over. */
+  /** The number of claims of jobs that were not passed over. */
   #claimCount = 0
 
   constructor(zk: ZooKeeper, isRankTime: boolean) {
@@ -48,7 +48,7 @@ export class WorkerTerms {
     )
   }
 
-  /** When the next skipped entry may be taken again, or Infinity. */
+  /** When the next skipped job may be taken again, or Infinity. */
   get nextMs(): number {
     const nowMs = this.#zk.runtime.clock.nowMs()
     const later = this.#passedOver.values().filter(({ untilMs }) => untilMs > nowMs)
@@ -58,7 +58,9 @@ export class WorkerTerms {
   /** The present terms for `count` jobs. */
   of(count: number, isolation: CrashIsolation | null, accepted: readonly number[] | null = null): queues.WorkerTerms {
     const { clock, random } = this.#zk.runtime
-    const [nowMs, skipped, demoted] = [clock.nowMs(), [] as string[], [] as string[]]
+    const nowMs = clock.nowMs()
+    const skipped = [] as string[]
+    const demoted = [] as string[]
     for (const [name, { untilMs, untilClaimCount }] of this.#passedOver) {
       if (untilMs > nowMs) skipped.push(name)
       else if (this.#claimCount < untilClaimCount) demoted.push(name)
@@ -70,32 +72,33 @@ export class WorkerTerms {
     return { count, nowMs, isRankTime: this.isRankTime, skipped, demoted, yielding, ...(isolation?.terms ?? NO_RISKS), accepted }
   }
 
-  /** Forgets the entries that are gone. */
+  /** Forgets the jobs that are gone. */
   keepPassedOver(exists: (name: string) => boolean): void {
     for (const name of this.#passedOver.keys()) if (!exists(name)) this.#passedOver.delete(name)
   }
 
-  recordClaim(entry: EntryName): void {
+  recordClaim(entry: JobName): void {
     this.#hasClaimed = true
     if (this.#passedOver.size === 0 || !this.#passedOver.has(entry.name)) this.#claimCount += 1
     const untilMs = this.#turns.get(this.#priorityOf(entry))
     if (untilMs !== undefined && untilMs <= this.#zk.runtime.clock.monotonicMs()) this.#turns.delete(this.#priorityOf(entry))
   }
 
-  /** Records that a job has failed again, so that other entries go first for a while. */
-  recordRepeat(entry: EntryName, durationMs: number): void {
+  /** Records that a job has failed again, so that other jobs go first for a while. */
+  recordRepeat(entry: JobName, durationMs: number): void {
     if (this.#turns.size >= TURNS_MAX) this.#turns.clear()
-    const [priority, untilMs] = [this.#priorityOf(entry), this.#zk.runtime.clock.monotonicMs() + durationMs]
+    const priority = this.#priorityOf(entry)
+    const untilMs = this.#zk.runtime.clock.monotonicMs() + durationMs
     this.#turns.set(priority, Math.max(this.#turns.get(priority) ?? 0, untilMs))
   }
 
-  /** Skips an entry for `delayMs`, and then lets as many other entries go first as the queue has now. */
+  /** Skips a job for `delayMs`, and then lets as many other jobs go first as the queue has now. */
   skip(name: string, delayMs: number): void {
     const untilMs = this.#zk.runtime.clock.nowMs() + delayMs
     this.#passedOver.set(name, { untilMs, untilClaimCount: this.#claimCount + this.backlogSize })
   }
 
-  #priorityOf({ rank }: EntryName): number {
+  #priorityOf({ rank }: JobName): number {
     return this.isRankTime ? 0 : rank
   }
 }

@@ -44,7 +44,8 @@ export async function describeRecipe(
   list?: JobPageRequest,
 ): Promise<RecipeReply> {
   const source = new TreeSource(path, deps, NAMES_MAX)
-  const [lines, queues] = [new LineStateReader(source, LISTED_MAX), new QueueStateReader(source, LISTED_MAX)]
+  const lines = new LineStateReader(source, LISTED_MAX)
+  const queues = new QueueStateReader(source, LISTED_MAX)
   const names = (await source.list(path)) ?? []
   const other = (await lines.line(path, names)) ?? (await lines.partitioner(path, names, SHARDS_MAX))
   const isDeadLetters = await queues.isDeadLetterDirectory(path, names)
@@ -79,7 +80,8 @@ async function describeService(path: string, names: readonly string[], source: T
   for (const name of names.slice(0, LISTED_MAX)) {
     const each = childPath(path, name)
     const data = source.data(each)
-    const [address, isEnabled] = [serviceAddressOf(data), isInstanceEnabled(data)]
+    const address = serviceAddressOf(data)
+    const isEnabled = isInstanceEnabled(data)
     const node = address === null ? null : await source.node(each)
     if (address !== null && node !== null && node !== 'unreadable')
       instances.push({ path: each, address, isEnabled, session: node.session, registeredAtMs: node.ctimeMs })
@@ -90,9 +92,12 @@ async function describeService(path: string, names: readonly string[], source: T
 
 /** Searches the subtree level by level. Searching and counting have separate limits, so that a long queue hides no other. */
 export async function findRecipes(top: string, nowMs: number, deps: TreeSearchDeps): Promise<RecipeSearchReply> {
-  const [searching, counting] = [new TreeSource(top, deps, SEARCHED_MAX), new TreeSource(top, deps, NAMES_MAX - SEARCHED_MAX)]
-  const [queueReader, lockReader] = [new QueueStateReader(counting, 0), new LineStateReader(counting, 1)]
-  const [paths, queues] = [[top], [] as QueueState[]]
+  const searching = new TreeSource(top, deps, SEARCHED_MAX)
+  const counting = new TreeSource(top, deps, NAMES_MAX - SEARCHED_MAX)
+  const queueReader = new QueueStateReader(counting, 0)
+  const lockReader = new LineStateReader(counting, 1)
+  const paths = [top]
+  const queues = [] as QueueState[]
   // Each directory of a semaphore yields the same semaphore.
   const locks = new Map<string, LineState>()
   // The loop also visits the paths that it appends.

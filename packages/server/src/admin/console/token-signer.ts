@@ -47,7 +47,8 @@ export class TokenSigner {
     const end = signedToken.lastIndexOf('.')
     const [written, subject = '', time, signInId] = signedToken.slice(0, Math.max(end, 0)).split('.')
     if (written !== kind || signInId === undefined) return null
-    const [given, right] = [utf8Bytes(signedToken.slice(end + 1)), utf8Bytes(await this.sign(signedToken.slice(0, end)))]
+    const given = utf8Bytes(signedToken.slice(end + 1))
+    const right = utf8Bytes(await this.sign(signedToken.slice(0, end)))
     if (given.length !== right.length || !process.getBuiltinModule('node:crypto').timingSafeEqual(given, right)) return null
     const writtenMs = Number(time)
     // Compare the absolute age, because another member's clock may be slightly ahead.

@@ -148,7 +148,9 @@ export class TreeEditor {
     return warning === null ? {} : { warning }
   }
 
-  /** Pins a container that would accept the change. That comes first, because the new ACL may forbid it. Returns a warning if it is refused. */
+  /**
+   * Pins a container that would accept the change. That comes first, because the new ACL may forbid it. Returns a warning if it is refused.
+   */
   private async pinForAcl(
     editor: EditAuthor,
     { path, acl, version }: { readonly path: string; readonly acl: readonly Acl[]; readonly version: number },

@@ -1,6 +1,6 @@
 // The API calls that read the current tree.
 
-import { parseEntryName } from '@tskeeper/protocol/layouts'
+import { parseJobName } from '@tskeeper/protocol/layouts'
 import type { JobPageRequest } from '@tskeeper/protocol/recipe-state'
 import type { HttpResponse } from '../../runtime/http.ts'
 import type { ChildrenReply, CommandTarget, NodeReply, SearchReply } from './api.ts'
@@ -86,11 +86,12 @@ function recipeArguments(deps: ConsoleDeps, call: ApiCall): [path: string, nowMs
 }
 
 function jobPageParameters(query: ApiCall['query']): JobPageRequest | undefined {
-  const [state, name] = [query.get('jobs'), query.get('after') ?? '']
+  const state = query.get('jobs')
+  const name = query.get('after') ?? ''
   if (state === null) return undefined
   if (state !== 'waiting' && state !== 'delayed' && state !== 'running' && state !== 'failed')
     throw new Refused('bad request', 'The parameter jobs must be waiting, delayed, running or failed.')
-  const after = parseEntryName(name)
+  const after = parseJobName(name)
   if (after === null && name !== '') throw new Refused('bad request', "The parameter after must be the name of a job's node.")
   return { state, after }
 }

@@ -80,7 +80,7 @@ function stateLines(view: ServerView): string[] {
 /**
  * One line per connection:
  * ```
- *  /127.0.0.1:41680[1](queued=0,recved=8,sent=8,sid=0x100000dfeea0010,lop=ADDW,est=1795190099470,to=30000,lcxid=0x7,lzxid=0x6f,lresp=1110519,llat=0,minlat=0,avglat=0,maxlat=2)
+ *  /127.0.0.1:41680[1](queued=0,recved=8,sent=8,sid=0x100000dfeea0010,lop=ADDW,est=1795190099470,to=30000,...,maxlat=2)
  *  /127.0.0.1:42980[0](queued=0,recved=1,sent=0)
  *
  * ```

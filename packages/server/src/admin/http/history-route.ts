@@ -44,7 +44,8 @@ function parseQuestion(text: string): HistoryQuery | null {
   if (!moments.every((moment) => moment === null || isMoment(moment))) return null
   const [since = null, until = null, at = null, from = null, to = null] = moments
   const countMax = field('countMax')
-  const [pruned, jobs] = [field('pruned') ?? [], field('jobs') ?? undefined]
+  const pruned = field('pruned') ?? []
+  const jobs = field('jobs') ?? undefined
   if (!Array.isArray(pruned) || !pruned.every((each) => typeof each === 'string')) return null
   if (jobs !== undefined && jobs !== 'names' && jobs !== 'none') return null
   switch (field('ask')) {

@@ -1,6 +1,6 @@
 // Divides the process's limit of open files, so that connections cannot take the descriptors that the server needs for itself:
 //
-//   0 | open at the start | clients | probes | ceiling | HTTP ports | members, handshakes | member ceiling | logs, snapshots, history | limit
+//   0 | open at start | clients | probes | ceiling | HTTP ports | members, handshakes | member ceiling | logs, snapshots, history | limit
 
 import { HTTP_CONNECTIONS_MAX } from '../../runtime/node/http-connection-limiter.ts'
 import type { OpenFiles } from '../../runtime/runtime.ts'

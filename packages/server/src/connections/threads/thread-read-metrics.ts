@@ -78,7 +78,9 @@ export function addThreadReadMetrics(
   for (let count = input.readInt(); count > 0; count--) {
     const summary = requests.readTraffic.summaries.get(input.readString() ?? '')
     const times = input.readInt()
-    const [sum, min, max] = [input.readNumber(), input.readNumber(), input.readNumber()]
+    const sum = input.readNumber()
+    const min = input.readNumber()
+    const max = input.readNumber()
     // The values between the minimum and the maximum are recorded as their average. This affects only the percentiles.
     summary.record(min)
     if (times > 1) summary.record(max)

@@ -67,7 +67,9 @@ export class ActiveLeader {
   private isRoundScheduled = false
   private isStopped = false
 
-  /** The first transaction follows `zxid`. `propose` sends a batch to the learners, at the end of the turn in which the leader prepared it. */
+  /**
+   * The first transaction follows `zxid`. `propose` sends a batch to the learners, at the end of the turn in which the leader prepared it.
+   */
   constructor(
     deps: RoleDeps,
     leader: Leader<QuorumLink>,

@@ -40,7 +40,8 @@ export function writeBackupBegin(out: ByteWriter, { serverId, isAnew, ending, sk
 }
 
 export function readBackupBegin(input: ByteReader): BackupBeginPacket {
-  const [serverId, isAnew] = [input.readNumber(), input.readBoolean()]
+  const serverId = input.readNumber()
+  const isAnew = input.readBoolean()
   return {
     serverId,
     isAnew,

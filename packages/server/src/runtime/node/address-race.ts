@@ -102,7 +102,8 @@ export class AddressRace {
 function alternateFamilies(addresses: readonly string[]): string[] {
   const unique = [...new Set(addresses)]
   const isPreferred = (address: string): boolean => isIPv6(address) === isIPv6(unique[0] ?? '')
-  const [preferred, others] = [unique.filter(isPreferred), unique.filter((address) => !isPreferred(address))]
+  const preferred = unique.filter(isPreferred)
+  const others = unique.filter((address) => !isPreferred(address))
   return unique.flatMap((_, index) => [preferred[index] ?? [], others[index] ?? []].flat())
 }
 

@@ -333,8 +333,8 @@ function drained(reply: ServerResponse): Promise<void> {
   })
 }
 
-// Node accepts one connection per turn of the event loop, and an HTTP request can take milliseconds. If a flood of requests ran back to back,
-// new connections would wait for seconds.
+// Node accepts one connection per turn of the event loop, and an HTTP request can take milliseconds. If a flood of requests ran back to
+// back, new connections would wait for seconds.
 
 /** The pause between two groups of requests, in which the event loop accepts connections. */
 const REST_MS = 2

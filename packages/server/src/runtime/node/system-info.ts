@@ -58,7 +58,8 @@ export function processUser(): { readonly username: string; readonly homedir: st
  */
 export function isSameDirectory(one: string, other: string): boolean {
   try {
-    const [first, second] = [statSync(one, { bigint: true }), statSync(other, { bigint: true })]
+    const first = statSync(one, { bigint: true })
+    const second = statSync(other, { bigint: true })
     // Some network file systems have no inode numbers.
     return first.ino !== 0n && first.ino === second.ino && first.dev === second.dev
   } catch {

@@ -17,7 +17,8 @@ function open(): {
 
 test('a session gets its own random id', () => {
   const { sessions, begin } = open()
-  const [first, second] = [begin(), begin()]
+  const first = begin()
+  const second = begin()
   expect(first).toMatch(/^[\w-]{32}$/)
   expect(second).not.toBe(first)
   expect(sessions.find(first)?.identities).toEqual([])
@@ -27,7 +28,8 @@ test('a session gets its own random id', () => {
 
 test('a session ends on sign-out, or after 12 idle hours', () => {
   const { clock, sessions, begin } = open()
-  const [ended, idle] = [begin(), begin()]
+  const ended = begin()
+  const idle = begin()
   const session = sessions.find(ended)
   if (session === null) throw new Error('it has begun')
   sessions.endSignIn(session.signInId)

@@ -46,7 +46,8 @@ test('a page receives the past samples, then the overview, then each new sample'
 
 test('all pages share one survey, and surveys stop when the last page closes', async () => {
   const stage = new Stage()
-  const [first, second] = [new AbortController(), new AbortController()]
+  const first = new AbortController()
+  const second = new AbortController()
   const pages = [stage.feed.follow(first.signal), stage.feed.follow(second.signal)]
   for (const page of pages) await namesUntil(page, 'history')
   stage.timers.run()

@@ -6,7 +6,8 @@ import { SIGN_OUTS_FILE, SignOuts } from '../../../src/admin/console/sign-outs.t
 const HOUR_MS = 3_600_000
 
 function prepare(): { readonly disk: MemoryDisk; readonly clock: ManualClock; readonly open: () => SignOuts } {
-  const [disk, clock] = [new MemoryDisk(), new ManualClock()]
+  const disk = new MemoryDisk()
+  const clock = new ManualClock()
   disk.scheduleSync = queueMicrotask
   disk.makeDirectory('/data')
   clock.advance(HOUR_MS)
@@ -26,7 +27,8 @@ test('concurrent sign-outs survive a restart, and are dropped long after their c
 
 test('a sign-out that a thousand later ones have displaced still holds', async () => {
   const { clock, open } = prepare()
-  const [signOuts, writtenMs] = [open(), clock.nowMs()]
+  const signOuts = open()
+  const writtenMs = clock.nowMs()
   for (let i = 0; i <= 1000; i++) await signOuts.add(`id${i}`)
   clock.advance(1)
   expect([await open().has('id0', writtenMs), await open().has('new', clock.nowMs())]).toEqual([true, false])

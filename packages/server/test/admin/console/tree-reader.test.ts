@@ -39,7 +39,8 @@ test('a node is described with its kind, data, Stat and ACL', () => {
 
 test('a protected node is visible only with an identity that its ACL names', () => {
   const tree = new SampleTree().add('/vault', { acl: OPS_ONLY, data: 'secret' }).add('/vault/key', { owner: 9n })
-  const [anyone, ops] = [tree.readBy(), tree.readBy(OPS)]
+  const anyone = tree.readBy()
+  const ops = tree.readBy(OPS)
   expect([anyone.mayRead(anyone.find('/vault')), ops.mayRead(ops.find('/vault'))]).toEqual([false, true])
   expect(anyone.child('/', 'vault')).toEqual({ name: 'vault', facts: null })
   expect(ops.child('/', 'vault')).toEqual({ name: 'vault', facts: { kind: 'persistent', childCount: 1, dataLength: 6 } })

@@ -227,7 +227,8 @@ test.each([
 })
 
 test('a job that the root names needs no login that clients need, but the permissions on each node', async () => {
-  const [lines, root] = ['enforce.auth.enabled=true\nenforce.auth.schemes=digest\n', 'ip:127.0.0.1:cdrwa']
+  const lines = 'enforce.auth.enabled=true\nenforce.auth.schemes=digest\n'
+  const root = 'ip:127.0.0.1:cdrwa'
   expect(await statuses(withOpenRoot({ '/a': OPEN }, lines))).toEqual([401, 401])
   expect(await statuses(withOpenRoot({ '/a': OPEN, '/': root }, lines))).toEqual([200, 200])
   expect(await statuses(withOpenRoot({ '/a': APP, '/': root }, lines))).toEqual([403, 403])

@@ -269,7 +269,8 @@ test('no second connection is opened while the first is being established', () =
 
 test('a server outside the configuration gets a return connection at the address that it announces', () => {
   const world = new InMemoryRuntime()
-  const [three, newcomer] = [new Server(world, 3), new Server(world, 2, [3])]
+  const three = new Server(world, 3)
+  const newcomer = new Server(world, 2, [3])
   const outsider = new Server(world, 1, [3])
   outsider.send(3, 'hello')
   world.settle()

@@ -185,7 +185,8 @@ test('a looking server with an old configuration adopts the newer one, moves its
     'server.2': '127.0.0.1:2882:3982',
     'server.3': '127.0.0.1:2883:3983',
   })
-  const [one, two] = [new Server(world, 1, old), new Server(world, 2, newer)]
+  const one = new Server(world, 1, old)
+  const two = new Server(world, 2, newer)
   two.look()
   one.look()
   world.advance(3000)

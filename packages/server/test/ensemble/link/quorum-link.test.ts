@@ -246,7 +246,8 @@ test('a stream is aborted when too many packets queue behind it', () => {
 test('the queue metrics count packets when they are sent, and record a wait only under backpressure', () => {
   const { link, connection } = linkToSleeper(new RecordingHost())
   const clock = new ManualClock()
-  const [size, timeMs] = [new Summary(), new Summary()]
+  const size = new Summary()
+  const timeMs = new Summary()
   const queue = new LinkQueueMetrics(clock, size, timeMs)
   link.queue = queue
   queue.add(2)

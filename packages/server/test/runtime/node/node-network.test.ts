@@ -200,7 +200,8 @@ test.each(['handle', 'stream'])('an array that a %s writes only in part stays in
     connection.end()
   }
   expect([connection.write(bytes, bytes.length), drainCount]).toEqual([false, 0])
-  let [length, isChanged] = [0, false]
+  let length = 0
+  let isChanged = false
   for await (const chunk of socket as AsyncIterable<Buffer>) {
     length += chunk.length
     isChanged ||= chunk.includes(1)

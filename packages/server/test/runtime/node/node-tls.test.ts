@@ -541,7 +541,8 @@ test('a chain that OpenSSL rejects is not accepted outside its validity, or by t
     certificates: certificates['below-expired'] + certificates['branch-of-expired'],
   }
   const peer = new NodeSecureNetwork({ ...options('client'), identity }, new Gate())
-  const [own, far] = [await listen(network), await listen(peer)]
+  const own = await listen(network)
+  const far = await listen(peer)
   await dial(peer, own.port, new Receiver())
   expect(await gate.next()).toBeNull()
   await dial(network, far.port, new Receiver())
@@ -563,7 +564,8 @@ test('a chain that OpenSSL rejects is not accepted outside its validity, or by t
 test('neither side goes below its lowest version of TLS', async () => {
   const only = (protocol: string): Network =>
     new NodeSecureNetwork(options('server', { 'ssl.enabledProtocols': protocol }), new Gate())
-  const [old, strict] = [only('TLSv1.2'), only('TLSv1.3')]
+  const old = only('TLSv1.2')
+  const strict = only('TLSv1.3')
   await expect(dial(old, (await listen(strict)).port, new Receiver())).rejects.toThrow(/protocol version/)
   await expect(dial(strict, (await listen(old)).port, new Receiver())).rejects.toThrow(/protocol version/)
 })

@@ -10,8 +10,10 @@ import { verifyPeerHostname } from '../../../src/runtime/node/peer-hostname.ts'
 import { InMemoryRuntime } from '../../ensemble/in-memory-runtime.ts'
 
 const PEMS = JSON.parse(readFileSync(new URL('../../../../../tests/support/golden/tls/hostnames.json', import.meta.url), 'utf8'))
-const [ZK1, ZK2] = ['zk1.members.test', 'zk2.members.test']
-const [PEER, OTHER] = ['192.0.2.1', '192.0.2.2']
+const ZK1 = 'zk1.members.test'
+const ZK2 = 'zk2.members.test'
+const PEER = '192.0.2.1'
+const OTHER = '192.0.2.2'
 const BLAMED = /^the certificate is for /
 
 /** The member names that each certificate vouches for. */

@@ -72,7 +72,9 @@ function promisesSettled(): Promise<void> {
 }
 
 function membersOf(hosts: string[], canonicalName: ((host: string) => Promise<string | null>) | null = null) {
-  const [world, library, logger] = [new InMemoryRuntime(), new FakeLibrary(), new RecordingLogger()]
+  const world = new InMemoryRuntime()
+  const library = new FakeLibrary()
+  const logger = new RecordingLogger()
   const { timers } = world.runtime
   const members = new KerberosPeerTickets({
     library,

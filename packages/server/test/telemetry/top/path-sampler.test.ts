@@ -22,7 +22,8 @@ function samplesOf(requests: readonly RequestCursor[]): [string, number, number]
 }
 
 test('a million requests in a cycle give few samples, and a close estimate', () => {
-  const [rare, usual] = [read('/rare'), read('/usual')]
+  const rare = read('/rare')
+  const usual = read('/usual')
   const samples = samplesOf(Array.from({ length: 1_000_000 }, (_, i) => (i % 4 === 0 ? rare : usual)))
   expect(samples.length).toBeLessThan(3000)
   const estimate = samples.reduce((sum, [path, reads]) => sum + (path === '/rare' ? reads : 0), 0)

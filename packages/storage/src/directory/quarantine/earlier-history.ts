@@ -106,8 +106,8 @@ export function findHistoryContinuation(
 }
 
 /**
- * Like `findHistoryContinuation`, for an archive. An archive has already validated the leader's tree and logs only committed transactions, so all
- * its files stay in the history unless they contradict the tree. `isSameTree` says that the two trees have equal digests.
+ * Like `findHistoryContinuation`, for an archive. An archive has already validated the leader's tree and logs only committed transactions,
+ * so all its files stay in the history unless they contradict the tree. `isSameTree` says that the two trees have equal digests.
  */
 export function findArchiveHistoryContinuation(
   disk: Disk,

@@ -11,7 +11,7 @@ import {
   LIMITS_NODE,
   nameBeforeFailure,
   PAUSE_NODE,
-  parseEntryName,
+  parseJobName,
   recogniseScheduleRecord,
   SCHEDULE_RECORD_NODE,
   TIMED_PAUSE_NODE,
@@ -104,13 +104,14 @@ function refuseTimedPause(path: string): void {
 
 /** Says what restoring the data does to a queue or a schedule; null for other nodes. */
 function effectOf(path: string, data: Uint8Array | null, isDeleted: boolean): string | null {
-  const [name, parent] = [baseName(path), parentPath(path)]
+  const name = baseName(path)
+  const parent = parentPath(path)
   if (name === SCHEDULE_RECORD_NODE && recogniseScheduleRecord(Buffer.from(data?.subarray(0, 64) ?? []).toString()) !== null)
     return `This sets the schedule ${parent} back, so the jobs of the periods since then may run again.`
   if (name === LIMITS_NODE) return `If ${parent} is a queue, this sets its limits for all workers.`
   if (!isDeleted) return null
   if (name === PAUSE_NODE && !data?.length) return `If ${parent} is a queue, this pauses it.`
-  const entry = baseName(parent) === ENTRIES_DIRECTORY ? parseEntryName(name) : null
+  const entry = baseName(parent) === ENTRIES_DIRECTORY ? parseJobName(name) : null
   if (entry === null) return null
   const queue = parentPath(parent)
   if (baseName(queue) === DEAD_LETTER_DIRECTORY && nameBeforeFailure(entry) !== null)

@@ -1,4 +1,5 @@
-// Checks this server against docs/operating/security.md, for `tskeeper doctor --security`. The result names no user, and no node that a client has made.
+// Checks this server against docs/operating/security.md, for `tskeeper doctor --security`. The result names no user, and no node that a
+// client has made.
 
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { mayHoldSecret } from '../../../config/secret-redaction.ts'

@@ -7,29 +7,29 @@ import * as layouts from '@tskeeper/protocol/layouts'
 import { recheckIntervalMs } from '../../session/background-loop.ts'
 import { unlessAborted } from '../../session/cancellation.ts'
 import { watchChildren } from '../../session/shared-watch.ts'
-import { type QueueListing, readListing, watchBacklog } from '../backlog-cache.ts'
-import { ClientWaitQueue, settlesWithin, type Waiter } from '../client-wait-queue.ts'
 import { isQuotaNearlyFull } from '../quota-reserve.ts'
-import { interruptionsOf } from './attempts.ts'
-import type { EntryClaimer } from './entry-claimer.ts'
+import { interruptionsOf } from '../take/attempts.ts'
+import type { JobClaims } from '../take/job-claims.ts'
+import type { Step, WorkerSlots } from '../take/take-states.ts'
+import { type QueueListing, readListing, watchBacklog } from './backlog-cache.ts'
+import { ClientWaitQueue, settlesWithin, type Waiter } from './client-wait-queue.ts'
 import type { Chooser, NamedClaims, NamedStep, TakenQueue } from './named-claims.ts'
-import type { ConsumerSlots, Step } from './taker-states.ts'
-import { chooseFromListing, EntryProbe } from './work-probe.ts'
+import { chooseFromListing, JobProbe } from './work-probe.ts'
 
-/** The longest sleep while waiting for a delayed entry. The wall clock may be adjusted, so it is read again after this time. */
+/** The longest sleep while waiting for a delayed job. The wall clock may be adjusted, so it is read again after this time. */
 const RECHECK_MS = 60_000
 
 export class ListingRoute {
   readonly #queue: TakenQueue
-  readonly #claimer: EntryClaimer
+  readonly #claimer: JobClaims
   readonly #named: NamedClaims
   readonly #entries: string
   readonly #claims: string
   readonly #waitQueue: ClientWaitQueue
-  /** The interruptions of the free entries that are known to have any. A name does not show them. */
+  /** The interruptions of the free jobs that are known to have any. A name does not show them. */
   readonly #interruptions = new Map<string, number>()
 
-  constructor(queue: TakenQueue, claimer: EntryClaimer, named: NamedClaims) {
+  constructor(queue: TakenQueue, claimer: JobClaims, named: NamedClaims) {
     this.#queue = queue
     this.#claimer = claimer
     this.#named = named
@@ -40,7 +40,7 @@ export class ListingRoute {
 
   async step(
     state: 'alone' | 'idle' | 'taking turns' | 'paused',
-    slots: ConsumerSlots,
+    slots: WorkerSlots,
     listing: Promise<QueueListing> | null,
     signal: AbortSignal,
   ): Promise<Step> {
@@ -52,17 +52,17 @@ export class ListingRoute {
 
   list(signal: AbortSignal): Promise<QueueListing> {
     const listing = readListing(this.#queue.zk, this.#queue.path, signal)
-    // A consumer that stops never awaits it.
+    // A worker that stops never awaits it.
     listing.catch(() => undefined)
     return listing
   }
 
   /** Joins the wait queue, and stays until it has had its turn or lost its place. */
-  async #takeTurn(slots: ConsumerSlots, isWorkPending: boolean, signal: AbortSignal): Promise<Step> {
-    // Near a quota, the node would use what other consumers need for their claims.
+  async #takeTurn(slots: WorkerSlots, isWorkPending: boolean, signal: AbortSignal): Promise<Step> {
+    // Near a quota, the node would use what other workers need for their claims.
     if (isQuotaNearlyFull(await unlessAborted(signal, this.#claimer.remainingQuota()))) return { finding: 'no space' }
     using waiter = await this.#waitQueue.join(this.#queue.acl, signal)
-    const probe = new EntryProbe(this.#queue, waiter, signal)
+    const probe = new JobProbe(this.#queue, waiter, signal)
     let listing: Promise<QueueListing> | null = null
     for (let isBusy = isWorkPending, hasRivals = waiter.followsOthers; ; isBusy = true) {
       const place = await waiter.place(signal)
@@ -81,7 +81,7 @@ export class ListingRoute {
   }
 
   /** Watches the queue as the first waiter, until it has tried to claim. */
-  async #claimAsFirst(slots: ConsumerSlots, waiter: Waiter, signal: AbortSignal): Promise<NamedStep> {
+  async #claimAsFirst(slots: WorkerSlots, waiter: Waiter, signal: AbortSignal): Promise<NamedStep> {
     const { zk, directories } = this.#queue
     while (!waiter.isGone) {
       const [claims, entries] = await Promise.all([
@@ -95,7 +95,7 @@ export class ListingRoute {
       if (step.finding !== 'none') return step
       const waitMs = Math.min(step.delayMs ?? 0, entries.mayMissChanges ? recheckIntervalMs(zk) : Number.POSITIVE_INFINITY)
       const delayMs = Number.isFinite(waitMs) ? Math.min(RECHECK_MS, Math.max(1, waitMs)) : waitMs
-      // While a limit is reached, new entries change nothing.
+      // While a limit is reached, new jobs change nothing.
       await settlesWithin(zk, delayMs, step.changed ? [step.changed] : [claims.changed, entries.changed], signal)
     }
     return { finding: 'again' }

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { type Finding, isWaitingState, nextState, stateOnRoute, type TakerState } from '../../src/queue/take/taker-states.ts'
+import { type Finding, isWaitingState, nextState, stateOnRoute, type TakeState } from '../../src/queue/take/take-states.ts'
 
 const FINDINGS: readonly Finding[] = ['free', 'last', 'none', 'missing', 'deferred', 'rivals', 'refused', 'paused', 'again']
 
 /** The route of each state, and where findings lead on it. All other findings lead to the route's first state. */
-const TABLE: Readonly<Record<TakerState, [hasExtension: boolean | null, Partial<Record<Finding, TakerState>>]>> = {
+const TABLE: Readonly<Record<TakeState, [hasExtension: boolean | null, Partial<Record<Finding, TakeState>>]>> = {
   asking: [true, { free: 'claiming', none: 'waiting', missing: 'creating' }],
   claiming: [true, { free: 'claiming', none: 'waiting', refused: 'naming' }],
   creating: [true, {}],
@@ -16,7 +16,7 @@ const TABLE: Readonly<Record<TakerState, [hasExtension: boolean | null, Partial<
   paused: [false, {}],
   'short of quota': [null, {}],
 }
-const STATES = Object.keys(TABLE) as TakerState[]
+const STATES = Object.keys(TABLE) as TakeState[]
 
 test.each(STATES)('each finding leads from %s to a state that suits the servers', (state) => {
   const [route, exits] = TABLE[state]

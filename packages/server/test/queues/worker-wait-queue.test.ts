@@ -1,7 +1,7 @@
-import { linePathOf } from '@tskeeper/protocol/queues'
+import { waitQueuePathOf } from '@tskeeper/protocol/queues'
 import { ErrorCode, Op, WatcherType } from '@tskeeper/protocol/server'
 import { expect, test, vi } from 'vitest'
-import { WorkerLine } from '../../src/queues/worker-line.ts'
+import { WorkerWaitQueue } from '../../src/queues/worker-wait-queue.ts'
 import { bareRequest, VirtualServer } from '../requests/virtual-server.ts'
 import {
   CLAIMS,
@@ -30,7 +30,8 @@ const eventsOf = (workers: readonly QueueClient[]): number[] => workers.map(({ e
 
 test('new jobs wake only as many workers as they need, the longest waiting first', async () => {
   const server = await VirtualServer.start(LONG_SESSIONS)
-  const [producer, workers] = [fillQueue(server), lineUp(server, 4, 2)]
+  const producer = fillQueue(server)
+  const workers = lineUp(server, 4, 2)
   workers[0]?.look({ terms: termsOf({ count: 2 }), waits: true })
   producer.write(...namesUpTo(3).map((name) => put(name)))
   expect(eventsOf(workers)).toEqual([1, 1, 0, 0])
@@ -41,7 +42,8 @@ test('new jobs wake only as many workers as they need, the longest waiting first
 
 test('a job that frozen workers leave free wakes all within a second', async () => {
   const server = await VirtualServer.start(LONG_SESSIONS)
-  const [producer, workers] = [fillQueue(server), lineUp(server, 150)]
+  const producer = fillQueue(server)
+  const workers = lineUp(server, 150)
   producer.write(put(nameOf(0)))
   const counts = [0, 200, 200, 200, 200].map((delayMs) => {
     server.advance(delayMs)
@@ -52,7 +54,8 @@ test('a job that frozen workers leave free wakes all within a second', async () 
 
 test('a woken worker that loses its connection passes its job on at once', async () => {
   const server = await VirtualServer.start(LONG_SESSIONS)
-  const [producer, workers] = [fillQueue(server), lineUp(server, 3)]
+  const producer = fillQueue(server)
+  const workers = lineUp(server, 3)
   producer.write(put(nameOf(0)))
   workers[0]?.connection.cut()
   server.settle()
@@ -61,14 +64,15 @@ test('a woken worker that loses its connection passes its job on at once', async
 
 test('a waiting worker writes nothing, and is one watch until it is woken or leaves in any way', async () => {
   const server = await VirtualServer.start(LONG_SESSIONS)
-  const [producer, workers] = [fillQueue(server), lineUp(server, 5)]
+  const producer = fillQueue(server)
+  const workers = lineUp(server, 5)
   const lastZxid = (): string | undefined => /Zxid: (\w+)/.exec(server.ask('srvr'))?.[1]
   const before = lastZxid()
   for (const worker of workers) worker.look({ waits: true })
   producer.look()
   expect([server.metric('watch_count'), lastZxid()]).toEqual([5, before ?? 'a zxid'])
   const removal = request(Op.removeWatches, (out) => {
-    out.writeString(linePathOf(ENTRIES, false))
+    out.writeString(waitQueuePathOf(ENTRIES, false))
     out.writeInt(WatcherType.any)
   })
   expect(workers[0]?.call(removal).err).toBe(ErrorCode.OK)
@@ -110,7 +114,7 @@ test.each(TIMED_CAUSES.flatMap((cause) => [0, 1, 2, 3, 50].map((lagMs) => [cause
     if (cause === 'a timed pause') client.write(create('/q/_tskeeper_paused_for', '5000'))
     server.advance(4_998)
     // Virtual time stands still within a turn, but real time does not.
-    const line = WorkerLine.prototype as unknown as { check(leastCount: number): void }
+    const line = WorkerWaitQueue.prototype as unknown as { check(leastCount: number): void }
     using _ = vi.spyOn(line, 'check').mockImplementationOnce(function (this: typeof line, leastCount) {
       server.time.advance(lagMs)
       this.check(leastCount)

@@ -1,12 +1,12 @@
-// Adds entries to a queue exactly once, even if replies are lost.
+// Adds jobs to a queue exactly once, even if replies are lost.
 //
-// Looking for the entry afterwards is not enough: a consumer may already have finished it, and it would be added twice. So each
-// transaction that adds entries also makes a versioned write to the client's receipt, an ephemeral node. After a lost reply the
+// Looking for the job afterwards is not enough: a worker may already have finished it, and it would be added twice. So each
+// transaction that adds jobs also makes a versioned write to the client's receipt, an ephemeral node. After a lost reply the
 // client repeats the same transaction. It succeeds if the first one was not applied, and fails with BAD_VERSION if it was.
 //
-// The receipt allows only one transaction at a time. Entries that are put meanwhile are batched into the next one.
+// The receipt allows only one transaction at a time. Jobs that are put meanwhile are batched into the next one.
 //
-// An entry with a deduplication key is added only if the queue's entries lack that key. Our leader looks the key up while it prepares the
+// A job with a deduplication key is added only if the queue's jobs lack that key. Our leader looks the key up while it prepares the
 // transaction. With other servers the client does so first, and a producer that loses the race takes its next turns in a wait queue.
 // Either way the transaction raises the version of the receipts' directory, so a client's own lookup fails if another client has added
 // a key since. The client's own receipt keeps that directory from being deleted and created again with the same version.
@@ -41,44 +41,44 @@ import {
   untilConnected,
 } from '../../session/retry.ts'
 import { markMaybeApplied } from '../../session/write-outcome-tracker.ts'
-import { BACKLOG_TESTED_MAX, warnIfQueueTooLong } from '../backlog-cache.ts'
-import { ClientWaitQueue, type Waiter } from '../client-wait-queue.ts'
+import { BACKLOG_TESTED_MAX, warnIfQueueTooLong } from '../fallback/backlog-cache.ts'
+import { ClientWaitQueue, type Waiter } from '../fallback/client-wait-queue.ts'
 import { QueueExtension } from '../queue-extension.ts'
 import { nodeQuotaAboveReserve, quotaErrorForPut, remainingNodeQuota } from '../quota-reserve.ts'
 
-/** A new entry. */
-export interface NewQueueEntry {
-  /** The entry's name without its delay prefix and sequence number. Retries never change this part. */
+/** A new job. */
+export interface NewJob {
+  /** The job's name without its delay prefix and sequence number. Retries never change this part. */
   readonly prefix: string
-  /** When a delayed entry is due; otherwise 0. */
+  /** When a delayed job is due; otherwise 0. */
   readonly dueMs: number
-  /** The `deduplicationKeyPrefix` of its deduplication key, or null. */
+  /** The `keyPrefix` of its deduplication key, or null. */
   readonly key: string | null
   readonly data: DataInput
   readonly acl: readonly Acl[]
 }
 
-/** An entry whose `put` has not settled yet. */
-interface PendingEntry extends NewQueueEntry {
+/** A job whose `put` has not settled yet. */
+interface PendingJob extends NewJob {
   /** Aborted when the caller cancels. */
   readonly signal: AbortSignal
-  /** Gets the entry's path, or null if the reply was lost and the entry was already consumed. */
+  /** Gets the job's path, or null if the reply was lost and the job was already consumed. */
   readonly resolve: (path: string | null) => void
   readonly reject: (error: unknown) => void
 }
 
-/** The entries that a transaction adds. */
+/** The jobs that a transaction adds. */
 interface Plan {
-  readonly added: readonly PendingEntry[]
-  /** Maps each of the batch's deduplication keys that is already in the queue to its entry's path. */
+  readonly added: readonly PendingJob[]
+  /** Maps each of the batch's deduplication keys that is already in the queue to its job's path. */
   readonly present: ReadonlyMap<string | null, string>
-  /** The receipts directory's version before listing the entries; detects concurrently added keys. Null for a batch without keys. */
+  /** The receipts directory's version before listing the jobs; detects concurrently added keys. Null for a batch without keys. */
   readonly keysVersion: number | null
 }
 
 /** The `keysVersion` of a plan that leaves the keys to the leader. */
 const BY_LEADER = -1
-/** Stands for the path of an entry that the leader has left out, because its key was taken. */
+/** Stands for the path of a job that the leader has left out, because its key was taken. */
 const DUPLICATE = ''
 
 interface Receipt {
@@ -95,7 +95,7 @@ interface Losses {
 }
 
 /** The limits of one transaction, far below the servers' request size limit. */
-const BATCH_ENTRIES_MAX = 64
+const BATCH_JOBS_MAX = 64
 const BATCH_BYTES_MAX = 16 * 1024
 /** A batch uses only a share of the remaining quota, so that the batches of this many producers fit at once. */
 const PRODUCERS_MAX = 16
@@ -105,24 +105,24 @@ const NEAR_QUOTA = 64
 const OVERTAKEN_MS_MAX = 20
 /**
  * A server that reports no request limit drops the connection at a longer write. So after this many lost connections in a row, a batch
- * is split, and a single entry with more than `SMALL_DATA_BYTES` is given up. No usable server refuses a smaller one.
+ * is split, and a single job with more than `SMALL_DATA_BYTES` is given up. No usable server refuses a smaller one.
  */
 export const LOSSES_MAX = 5
 export const SMALL_DATA_BYTES = 1024
 /** The most queues in which a client keeps a receipt. Beyond that, the least recently used receipt is deleted. */
 const WRITERS_MAX = 64
 
-const writersOfClient = new WeakMap<ZooKeeper, Map<string, EntryWriter>>()
+const writersOfClient = new WeakMap<ZooKeeper, Map<string, JobWriter>>()
 
-/** Adds entries to one queue for one client. */
-export class EntryWriter {
+/** Adds jobs to one queue for one client. */
+export class JobWriter {
   readonly #zk: ZooKeeper
   readonly #path: string
   readonly #entries: string
   readonly #receipts: string
   readonly #waitQueue: ClientWaitQueue
   readonly #extension: QueueExtension
-  readonly #pending = new Set<PendingEntry>()
+  readonly #pending = new Set<PendingJob>()
   /** For each deduplication key, a promise that resolves when all its puts have settled, including cancelled ones. */
   readonly #keyed = new Map<string, Promise<void>>()
   /** The free nodes under a hard count quota when it was last read. Null if unknown. */
@@ -145,12 +145,12 @@ export class EntryWriter {
   }
 
   /** Returns the client's writer for a queue. All queue objects for the path share it, so there is only one receipt. */
-  static of(zk: ZooKeeper, path: string): EntryWriter {
-    const writers = writersOfClient.get(rootClientOf(zk)) ?? new Map<string, EntryWriter>()
+  static of(zk: ZooKeeper, path: string): JobWriter {
+    const writers = writersOfClient.get(rootClientOf(zk)) ?? new Map<string, JobWriter>()
     writersOfClient.set(rootClientOf(zk), writers)
     // A writer returns paths relative to its client's chroot, so clients from `zk.at()` share a writer only if their chroots are equal.
     const key = `${zk.chroot}/${path}`
-    const writer = writers.get(key) ?? new EntryWriter(zk, path)
+    const writer = writers.get(key) ?? new JobWriter(zk, path)
     // Reinsert, to keep the map in least-recently-used order.
     writers.delete(key)
     writers.set(key, writer)
@@ -169,13 +169,13 @@ export class EntryWriter {
   }
 
   /**
-   * Adds an entry and returns its path, or null if the reply was lost and the entry was already consumed. Rejects with
-   * `mayHaveBeenApplied` if the reply was lost with the session and the entry is missing, or if the signal is aborted while the
+   * Adds a job and returns its path, or null if the reply was lost and the job was already consumed. Rejects with
+   * `mayHaveBeenApplied` if the reply was lost with the session and the job is missing, or if the signal is aborted while the
    * transaction is in flight.
    */
-  async add(entry: NewQueueEntry, signal: AbortSignal): Promise<string | null> {
+  async add(entry: NewJob, signal: AbortSignal): Promise<string | null> {
     signal.throwIfAborted()
-    let pending!: PendingEntry
+    let pending!: PendingJob
     const adding = new Promise<string | null>((resolve, reject) => (pending = { ...entry, signal, resolve, reject }))
     this.#pending.add(pending)
     const { key } = entry
@@ -196,18 +196,18 @@ export class EntryWriter {
     }
   }
 
-  /** Resolves when no earlier call can still add an entry with this `deduplicationKeyPrefix`. */
+  /** Resolves when no earlier call can still add a job with this `keyPrefix`. */
   settled(key: string): Promise<unknown> {
     return this.#keyed.get(key) ?? Promise.resolve()
   }
 
-  /** Writes the pending entries in batches. Never rejects: each entry's outcome goes to its own promise. */
+  /** Writes the pending jobs in batches. Never rejects: each job's outcome goes to its own promise. */
   async #writePending(): Promise<void> {
     this.#isWriting = true
     while (this.#pending.size > 0) {
       // A put that a handler leaves behind must follow the acknowledgement of its job, which may have the same key.
       if (this.#keyed.size > 0) await new EventLoopTurn(this.#zk).next
-      const countMax = Math.min(this.#pending.size, BATCH_ENTRIES_MAX)
+      const countMax = Math.min(this.#pending.size, BATCH_JOBS_MAX)
       const reading = remainingNodeQuota(this.#zk, this.#path)
       const capacity = (this.#capacity ?? 0) < NEAR_QUOTA ? await reading : this.#capacity
       this.#capacity = capacity
@@ -220,15 +220,15 @@ export class EntryWriter {
     this.#isWriting = false
   }
 
-  async #settle(batch: readonly PendingEntry[], refusal: unknown): Promise<void> {
+  async #settle(batch: readonly PendingJob[], refusal: unknown): Promise<void> {
     try {
       const paths = await (refusal === null ? this.#write(batch) : this.#refuse(batch, refusal))
       for (const [index, entry] of batch.entries()) if (paths[index] !== DUPLICATE) entry.resolve(paths[index] ?? null)
       if (paths.includes(DUPLICATE)) await this.#settleDuplicates(batch.filter((_, index) => paths[index] === DUPLICATE))
-      // Check the queue's length once per 10,000 entries. Using the sequence number keeps that rate for any number of producers.
+      // Check the queue's length once per 10,000 jobs. Using the sequence number keeps that rate for any number of producers.
       if (paths.some((path) => path?.endsWith('9999'))) this.#checkLength()
     } catch (error) {
-      // Retry a failed batch in parts, so that its size, an invalid ACL or a permission that only keyed entries need does not fail the rest.
+      // Retry a failed batch in parts, so that its size, an invalid ACL or a permission that only keyed jobs need does not fail the rest.
       const isUnapplied = error !== refusal && isZooKeeperError(error) && !error.mayHaveBeenApplied
       const isTooLarge = isZooKeeperError(error, 'REQUEST_TOO_LARGE')
       const runs = !isUnapplied ? [] : isTooLarge ? batch.map((entry) => [entry]) : uniformRuns(batch)
@@ -237,8 +237,8 @@ export class EntryWriter {
     }
   }
 
-  /** Looks up the entries that had the keys. If one has ended since, its key is free, so the put is made again. Never rejects. */
-  async #settleDuplicates(batch: readonly PendingEntry[]): Promise<void> {
+  /** Looks up the jobs that had the keys. If one has ended since, its key is free, so the put is made again. Never rejects. */
+  async #settleDuplicates(batch: readonly PendingJob[]): Promise<void> {
     try {
       const present = await this.#find(
         'key',
@@ -293,20 +293,20 @@ export class EntryWriter {
       : await quotaErrorForPut(this.#zk, this.#path, capacity - (this.#receipt === null ? 1 : 0), first.acl)
   }
 
-  /** Rejects with the quota error `refusal`. Duplicates of queued entries need no quota, so they first resolve with the existing paths. */
-  async #refuse(batch: readonly PendingEntry[], refusal: unknown): Promise<never> {
+  /** Rejects with the quota error `refusal`. Duplicates of queued jobs need no quota, so they first resolve with the existing paths. */
+  async #refuse(batch: readonly PendingJob[], refusal: unknown): Promise<never> {
     const { present } = await this.#plan(batch, false)
     for (const { key, resolve } of batch) if (present.has(key)) resolve(present.get(key) ?? null)
     throw refusal
   }
 
-  #takeBatch(countMax: number): PendingEntry[] {
-    const batch: PendingEntry[] = []
+  #takeBatch(countMax: number): PendingJob[] {
+    const batch: PendingJob[] = []
     let byteCount = 0
     for (const entry of this.#pending) {
       byteCount += byteCountMax(entry.data)
       if (batch.length === countMax || (batch.length > 0 && byteCount > BATCH_BYTES_MAX)) break
-      // Entries without a key must not wait for the reads and the turn that a later entry's key needs.
+      // Jobs without a key must not wait for the reads and the turn that a later job's key needs.
       if (entry.key !== null && batch[0]?.key === null) break
       batch.push(entry)
       this.#pending.delete(entry)
@@ -314,7 +314,7 @@ export class EntryWriter {
     return batch
   }
 
-  async #write(batch: readonly PendingEntry[]): Promise<(string | null)[]> {
+  async #write(batch: readonly PendingJob[]): Promise<(string | null)[]> {
     let isLost = false
     let plan: Plan | null = null
     let receipt: Receipt | null = null
@@ -363,7 +363,7 @@ export class EntryWriter {
   }
 
   /** Queues behind the other producers with deduplication keys. If a limit or an ACL prevents that, sleeps for a random time instead. */
-  async #untilTurn(batch: readonly PendingEntry[]): Promise<Waiter | null> {
+  async #untilTurn(batch: readonly PendingJob[]): Promise<Waiter | null> {
     const first = batch.find(({ key }) => key !== null)
     if (first === undefined) return null
     const mayJoin = (this.#capacity ?? 0) >= NEAR_QUOTA && (await this.#mayLeaveWaitQueue(first.acl))
@@ -401,8 +401,8 @@ export class EntryWriter {
     }
   }
 
-  /** Selects the entries to add. Skips those whose deduplication key is already in the queue, or earlier in the batch. */
-  async #plan(batch: readonly PendingEntry[], isByLeader: boolean): Promise<Plan> {
+  /** Selects the jobs to add. Skips those whose deduplication key is already in the queue, or earlier in the batch. */
+  async #plan(batch: readonly PendingJob[], isByLeader: boolean): Promise<Plan> {
     if (batch.every(({ key }) => key === null)) return { added: batch, present: new Map(), keysVersion: null }
     const { keysVersion, present } = await this.readKeys(batch, isByLeader)
     const keys = new Set(present.keys())
@@ -410,14 +410,14 @@ export class EntryWriter {
     return { added, present, keysVersion }
   }
 
-  /** Which of the entries' keys are taken, unless the leader will find that out. The entries at the paths `ignored` do not count. */
+  /** Which of the jobs' keys are taken, unless the leader will find that out. The jobs at the paths `ignored` do not count. */
   async readKeys(
-    entries: readonly NewQueueEntry[],
+    entries: readonly NewJob[],
     isByLeader: boolean,
     ignored: readonly string[] = [],
   ): Promise<Pick<Plan, 'present'> & { readonly keysVersion: number }> {
     if (isByLeader) return { keysVersion: BY_LEADER, present: new Map() }
-    // Without `sync`, a lagging server could still list a finished entry, and the new job would be dropped as its duplicate.
+    // Without `sync`, a lagging server could still list a finished job, and the new job would be dropped as its duplicate.
     const [, stat] = await retryAcrossSessions(this.#zk, null, () =>
       Promise.all([this.#zk.sync(this.#receipts), this.#zk.exists(this.#receipts)]),
     )
@@ -432,7 +432,7 @@ export class EntryWriter {
     }
   }
 
-  /** The paths of the entries that have these ids or keys. */
+  /** The paths of the jobs that have these ids or keys. */
   async #find(by: 'id' | 'key', all: readonly string[], ignored: readonly string[] = []): Promise<Map<string | null, string>> {
     const paths = new Map<string | null, string>()
     for (let start = 0; start < all.length; start += this.#extension.batchMax) {
@@ -478,14 +478,14 @@ export class EntryWriter {
   }
 
   /** Finds the paths of a batch whose reply was lost, after the receipt check has refused the retry. */
-  async #lookFor(batch: readonly PendingEntry[], receipt: Receipt, refusal: TransactionError): Promise<(string | null)[]> {
+  async #lookFor(batch: readonly PendingJob[], receipt: Receipt, refusal: TransactionError): Promise<(string | null)[]> {
     const isAdded = refusal.code === 'BAD_VERSION'
     if (isAdded) receipt.version = (receipt.version + 1) | 0
     else this.forgetReceipt(receipt.path)
     await retryAcrossSessions(this.#zk, null, () => this.#zk.sync(this.#entries))
     const ids = batch.map(({ prefix }) => layouts.jobIdOf(prefix))
     const own = await this.#find('id', ids)
-    // Without the receipt, missing entries are ambiguous: they were never added, or all have been consumed.
+    // Without the receipt, missing jobs are ambiguous: they were never added, or all have been consumed.
     if (!isAdded && own.size === 0) throw refusal
     // The leader may have found a key taken.
     const others = await this.#find(
@@ -495,7 +495,7 @@ export class EntryWriter {
     return batch.map(({ key }, at) => own.get(ids[at] ?? '') ?? others.get(key) ?? null)
   }
 
-  async #prepareNextAttempt(batch: readonly PendingEntry[], plan: Plan, error: unknown, failures: number): Promise<void> {
+  async #prepareNextAttempt(batch: readonly PendingJob[], plan: Plan, error: unknown, failures: number): Promise<void> {
     const isDirectoryMissing = error instanceof TransactionError && error.code === 'NO_NODE' && error.failedIndex > 0
     if (isDirectoryMissing) await ensureDirectory(this.#zk, this.#entries, batch[0]?.acl ?? [], null)
     else if (isOvertaken(error)) this.#hasRivals = true
@@ -514,21 +514,21 @@ export class EntryWriter {
   }
 }
 
-export function creationOf(directory: string, { prefix, dueMs, data, acl }: NewQueueEntry): TransactionOperation {
+export function creationOf(directory: string, { prefix, dueMs, data, acl }: NewJob): TransactionOperation {
   const name = dueMs > 0 ? layouts.retryName({ firstName: prefix, attempts: 0, retryAtMs: 0 }, 0, dueMs) : prefix
   return { type: 'create', path: childPath(directory, name), data, mode: 'persistent-sequential', acl }
 }
 
-/** The path for each entry of a batch. `paths` are those of `plan.added`. A duplicate gets the path of the entry with its key. */
-function pathsOf(batch: readonly PendingEntry[], plan: Plan, paths: readonly (string | null)[]): (string | null)[] {
+/** The path for each job of a batch. `paths` are those of `plan.added`. A duplicate gets the path of the job with its key. */
+function pathsOf(batch: readonly PendingJob[], plan: Plan, paths: readonly (string | null)[]): (string | null)[] {
   if (plan.keysVersion === null) return [...paths]
   const added = new Map(plan.added.map((entry, index) => [entry.key ?? entry, paths[index]]))
   return batch.map((entry) => plan.present.get(entry.key) ?? added.get(entry.key ?? entry) ?? null)
 }
 
-/** Splits a batch wherever the ACL changes, and between entries with and without a key. */
-function uniformRuns(batch: readonly PendingEntry[]): PendingEntry[][] {
-  const runs: PendingEntry[][] = []
+/** Splits a batch wherever the ACL changes, and between jobs with and without a key. */
+function uniformRuns(batch: readonly PendingJob[]): PendingJob[][] {
+  const runs: PendingJob[][] = []
   for (const [index, entry] of batch.entries()) {
     const previous = batch[index - 1]
     if (entry.acl === previous?.acl && (entry.key === null) === (previous.key === null)) runs.at(-1)?.push(entry)
@@ -561,7 +561,7 @@ function isRefusedByReceipt(error: unknown): error is TransactionError {
   )
 }
 
-function dataSize(entries: readonly PendingEntry[]): number {
+function dataSize(entries: readonly PendingJob[]): number {
   return entries.reduce((sum, { data }) => sum + (typeof data === 'string' ? encodeText(data).length : (data?.length ?? 0)), 0)
 }
 
@@ -576,7 +576,7 @@ function abortAfterLosses(zk: ZooKeeper, losses: Losses): Disposable & { readonl
   return { signal: controller.signal, [Symbol.dispose]: stop }
 }
 
-function droppedError(path: string, added: readonly PendingEntry[], cause: unknown): ZooKeeperError {
+function droppedError(path: string, added: readonly PendingJob[], cause: unknown): ZooKeeperError {
   const write = `a write with ${dataSize(added)} bytes of data, which may exceed the servers' jute.maxbuffer`
   return new ZooKeeperError('CONNECTION_LOSS', `put into ${path}: ${LOSSES_MAX} connections in a row ended on ${write}`, {
     path,

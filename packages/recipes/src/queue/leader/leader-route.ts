@@ -6,11 +6,11 @@ import * as layouts from '@tskeeper/protocol/layouts'
 import * as queues from '@tskeeper/protocol/queues'
 import { recheckIntervalMs } from '../../session/background-loop.ts'
 import { unlessAborted } from '../../session/cancellation.ts'
+import type { Chooser, NamedClaims, TakenQueue } from '../fallback/named-claims.ts'
 import { isQuotaNearlyFull } from '../quota-reserve.ts'
-import type { EntryClaimer } from './entry-claimer.ts'
-import type { LinePlace } from './member-line.ts'
-import type { Chooser, NamedClaims, TakenQueue } from './named-claims.ts'
-import type { ConsumerSlots, ExtensionState, Finding, Step } from './taker-states.ts'
+import type { JobClaims } from '../take/job-claims.ts'
+import type { ExtensionState, Finding, Step, WorkerSlots } from '../take/take-states.ts'
+import type { WaitQueuePlace } from './member-wait-queue.ts'
 
 type Outlook = queues.Outlook
 
@@ -18,19 +18,19 @@ const NO_CHOICE: queues.Choice = { jobs: [], deferred: [], nextMs: Number.POSITI
 
 export class LeaderRoute {
   readonly #queue: TakenQueue
-  readonly #claimer: EntryClaimer
+  readonly #claimer: JobClaims
   readonly #named: NamedClaims
   /** The member's last answer. */
   #outlook: Outlook | null = null
 
-  constructor(queue: TakenQueue, claimer: EntryClaimer, named: NamedClaims) {
+  constructor(queue: TakenQueue, claimer: JobClaims, named: NamedClaims) {
     this.#queue = queue
     this.#claimer = claimer
     this.#named = named
   }
 
   /** `place` is null for a call that does not wait. */
-  step(state: ExtensionState, slots: ConsumerSlots, place: LinePlace | null, signal: AbortSignal): Promise<Step> {
+  step(state: ExtensionState, slots: WorkerSlots, place: WaitQueuePlace | null, signal: AbortSignal): Promise<Step> {
     if (state === 'claiming') return this.#claim(slots, place, signal)
     if (state === 'asking') return this.#ask(slots, place, signal)
     if (state === 'creating') return this.#create(signal)
@@ -43,7 +43,7 @@ export class LeaderRoute {
     return this.#named.claim(choose, slots, null, signal)
   }
 
-  async #ask(slots: ConsumerSlots, place: LinePlace | null, signal: AbortSignal): Promise<Step> {
+  async #ask(slots: WorkerSlots, place: WaitQueuePlace | null, signal: AbortSignal): Promise<Step> {
     const terms = this.#queue.terms.of(this.#countOf(slots), slots.isolation)
     place?.listen()
     const outlook = await this.#queue.extension.read<Outlook>({ kind: 'look', terms, mark: null, waits: place !== null }, signal)
@@ -51,20 +51,20 @@ export class LeaderRoute {
   }
 
   async #create(signal: AbortSignal): Promise<Step> {
-    // Near a quota, the directories would use what other consumers need for their claims.
+    // Near a quota, the directories would use what other workers need for their claims.
     if (isQuotaNearlyFull(await unlessAborted(signal, this.#claimer.remainingQuota()))) return { finding: 'no space' }
     await this.#queue.directories.create(layouts.ENTRIES_DIRECTORY, signal)
     return { finding: 'again' }
   }
 
-  async #wait(place: LinePlace | null, signal: AbortSignal): Promise<Step> {
+  async #wait(place: WaitQueuePlace | null, signal: AbortSignal): Promise<Step> {
     const { zk, terms } = this.#queue
     // Look again from time to time, because a change of an ACL wakes nobody.
     const delayMs = Math.min(recheckIntervalMs(zk), Math.max(1, terms.nextMs - zk.runtime.clock.nowMs()))
     return { finding: (await place?.wait(delayMs, signal)) ? 'free' : 'again' }
   }
 
-  async #claim(slots: ConsumerSlots, place: LinePlace | null, signal: AbortSignal): Promise<Step> {
+  async #claim(slots: WorkerSlots, place: WaitQueuePlace | null, signal: AbortSignal): Promise<Step> {
     const { extension } = this.#queue
     const { isolation } = slots
     const known = this.#outlook
@@ -84,7 +84,7 @@ export class LeaderRoute {
     try {
       const { entries, wonCount } = await this.#claimer.claimFromLeader(terms, look, signal)
       const finding = this.#note(outlook, slots, place)
-      // With a claim, the look has not joined the line.
+      // With a claim, the look has not joined the wait queue.
       if (wonCount > 0 && place !== null) place.mayHaveJoined = false
       const held = await this.#claimer.stillHeld(entries, signal)
       if (held.length > 0) return { finding: finding === 'free' ? finding : 'last', entries: held }
@@ -97,7 +97,7 @@ export class LeaderRoute {
     }
   }
 
-  #note(outlook: Outlook | null, { isolation }: ConsumerSlots, place: LinePlace | null): Finding {
+  #note(outlook: Outlook | null, { isolation }: WorkerSlots, place: WaitQueuePlace | null): Finding {
     this.#outlook = outlook
     if (place !== null) place.mayHaveJoined = outlook?.isMissing === false && outlook.jobs.length + outlook.deferred.length === 0
     if (outlook === null) return 'again'
@@ -110,7 +110,7 @@ export class LeaderRoute {
     return jobs.length > 0 ? 'free' : deferred.length > 0 ? 'deferred' : 'none'
   }
 
-  #countOf({ free }: ConsumerSlots): number {
+  #countOf({ free }: WorkerSlots): number {
     return Math.min(free, this.#queue.extension.batchMax)
   }
 }

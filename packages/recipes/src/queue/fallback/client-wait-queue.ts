@@ -1,4 +1,4 @@
-// The wait queue of a queue's clients whose servers lack the extension: idle consumers, and consumers or producers that have lost a race.
+// The wait queue of a queue's clients whose servers lack the extension: idle workers, and workers or producers that have lost a race.
 //
 // It uses the node layout of `Lock`, but is only an optimisation that saves requests: claims and version checks
 // keep the queue correct in any order. So a waiter does not rely on the clients ahead of it, which may be dead, frozen or far away. If work
@@ -7,11 +7,11 @@
 import { type Acl, retries, type TimerHandle, type TransactionOperation, type ZooKeeper } from '@tskeeper/client'
 import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
 import * as layouts from '@tskeeper/protocol/layouts'
-import { childPath, listDirectory } from '../nodes/directory.ts'
-import { raceWithSignal, unlessAborted } from '../session/cancellation.ts'
-import { watchNode } from '../session/shared-watch.ts'
-import { type ContenderNode, createContender, deleteContender, sortWaitQueue } from '../wait-queue/contender-node.ts'
-import type { SequentialName } from '../wait-queue/sequence.ts'
+import { childPath, listDirectory } from '../../nodes/directory.ts'
+import { raceWithSignal, unlessAborted } from '../../session/cancellation.ts'
+import { watchNode } from '../../session/shared-watch.ts'
+import { type ContenderNode, createContender, deleteContender, sortWaitQueue } from '../../wait-queue/contender-node.ts'
+import type { SequentialName } from '../../wait-queue/sequence.ts'
 
 /** How often a waiter checks whether work is waiting. */
 const POLL_MS = 1_000
@@ -26,7 +26,10 @@ const ESTIMATE_MS_MIN = 8
 export interface WorkProbe {
   /** Whether the waiter would find something to do. Never rejects. */
   hasWork(): Promise<boolean>
-  /** Called after `hasWork` has found none. Waits for as long as a watch shows that there is no work, or until `left` resolves. False without a watch. */
+  /**
+   * Called after `hasWork` has found none. Waits for as long as a watch shows that there is no work, or until `left` resolves. False
+   * without a watch.
+   */
   untilWorkIsPossible?(left: Promise<void>): Promise<boolean>
 }
 
@@ -54,7 +57,9 @@ export class ClientWaitQueue {
 
   /** With `listsAlong`, the first `place` needs no round trip of its own. */
   async join(acl: readonly Acl[], signal: AbortSignal | null, listsAlong = true): Promise<Waiter> {
-    const [zk, directory, previous] = [this.#zk, this.#directory, this.#sequence]
+    const zk = this.#zk
+    const directory = this.#directory
+    const previous = this.#sequence
     const beganMs = zk.runtime.clock.monotonicMs()
     let listing: Promise<readonly string[]> | null = null
     const listAlong = (): void => {
@@ -138,9 +143,9 @@ export class Waiter implements Disposable {
   }
 
   /**
-   * Waits for the turn of a client whose work is always pending, and returns whether others were ahead. It leaves `stayRoundTrips` later, which may be almost one round trip
-   * before its write, because its successor needs a full round trip to be notified and read. Without this overlap, taking turns on
-   * high-latency links is twice as slow as racing.
+   * Waits for the turn of a client whose work is always pending, and returns whether others were ahead. It leaves `stayRoundTrips` later,
+   * which may be almost one round trip before its write, because its successor needs a full round trip to be notified and read. Without
+   * this overlap, taking turns on high-latency links is twice as slow as racing.
    */
   async untilTurn(stayRoundTrips: number): Promise<boolean> {
     const { clock, timers } = this.#contender.zk.runtime

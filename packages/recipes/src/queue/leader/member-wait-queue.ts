@@ -1,18 +1,18 @@
 // A call's place among the idle workers of a queue. The member has one place for each connection, so a client's calls share it, and
-// form a line of their own. The member's event wakes the first, and each call that leaves wakes those behind it.
+// form a wait queue of their own. The member's event wakes the first, and each call that leaves wakes those behind it.
 
 import type { ZooKeeper } from '@tskeeper/client'
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import * as layouts from '@tskeeper/protocol/layouts'
 import * as queues from '@tskeeper/protocol/queues'
 import { rootClientOf } from '../../nodes/directory.ts'
-import { settlesWithin } from '../client-wait-queue.ts'
+import { settlesWithin } from '../fallback/client-wait-queue.ts'
 
 interface Line {
   /** In the order of their calls. */
-  readonly places: Set<LinePlace>
+  readonly places: Set<WaitQueuePlace>
   /** The places that may not have been woken yet. Searching all for each call that leaves would take quadratic time. */
-  unwoken: IteratorObject<LinePlace>
+  unwoken: IteratorObject<WaitQueuePlace>
   /** Null unless the client listens for the member's event. */
   stopListening: ((isLeaving: boolean) => void) | null
   /** Whether a call has looked and begun to wait since the member's last event, so that the member keeps a place for this client. */
@@ -24,10 +24,10 @@ interface Line {
 /** By path on the server. */
 const linesOfClient = new WeakMap<ZooKeeper, Map<string, Line>>()
 
-export class LinePlace implements Disposable {
+export class WaitQueuePlace implements Disposable {
   /** Whether the last look has found more jobs than this call takes. */
   seesMore = false
-  /** True from a look until its answer shows that it has not joined the member's line. */
+  /** True from a look until its answer shows that it has not joined the member's wait queue. */
   mayHaveJoined = false
   readonly #zk: ZooKeeper
   readonly #path: string
@@ -40,10 +40,10 @@ export class LinePlace implements Disposable {
 
   constructor(zk: ZooKeeper, queue: string, isRankTime: boolean) {
     this.#zk = zk
-    this.#path = queues.linePathOf(`${queue}/${layouts.ENTRIES_DIRECTORY}`, isRankTime)
+    this.#path = queues.waitQueuePathOf(`${queue}/${layouts.ENTRIES_DIRECTORY}`, isRankTime)
   }
 
-  /** Call it before a look that may join the member's line, because the event can directly follow the reply. */
+  /** Call it before a look that may join the member's wait queue, because the event can directly follow the reply. */
   listen(): void {
     const lines = linesOfClient.getOrInsertComputed(rootClientOf(this.#zk), () => new Map())
     const fresh = (): Line => ({
@@ -58,11 +58,11 @@ export class LinePlace implements Disposable {
     line.mayBeKnown ||= this.mayHaveJoined
     this.mayHaveJoined = true
     this.#wokenBy = null
-    this.#listening = line.stopListening ??= hooksOf(this.#zk).listenInLine(this.#path, () => {
+    this.#listening = line.stopListening ??= hooksOf(this.#zk).listenInWaitQueue(this.#path, () => {
       line.stopListening = null
       line.isKnown = false
       line.mayBeKnown = false
-      LinePlace.#wake(line, 1, 'member')
+      WaitQueuePlace.#wake(line, 1, 'member')
     })
   }
 
@@ -88,7 +88,7 @@ export class LinePlace implements Disposable {
     this.mayHaveJoined = false
     // While the member keeps the client's place, the others need not look.
     if (line.places.size > 0 && (!line.isKnown || this.#wokenBy !== null || this.seesMore))
-      LinePlace.#wake(line, this.seesMore ? 2 : 1, 'neighbour')
+      WaitQueuePlace.#wake(line, this.seesMore ? 2 : 1, 'neighbour')
     if (line.places.size > 0) return
     line.stopListening?.(line.isKnown || line.mayBeKnown)
     linesOfClient.get(rootClientOf(this.#zk))?.delete(this.#zk.chroot + this.#path)

@@ -1,4 +1,4 @@
-// Claims entries of a queue, by their names or as the leader chooses them. A claim is an ephemeral node with the entry's name in `<path>/taken`.
+// Claims jobs of a queue, by their names or as the leader chooses them. A claim is an ephemeral node with the job's name in `<path>/taken`.
 //
 // A batch of claims is one transaction, so it is won or lost as a whole. After that each claim stands alone: it has its own lease, and ends
 // whatever becomes of the others.
@@ -33,9 +33,8 @@ import {
 import { untilDoneOrSessionMayHaveExpired } from '../../session/session-monitor.ts'
 import { type WatchedValue, watchValue } from '../../session/shared-watch.ts'
 import type { ContenderNode } from '../../wait-queue/contender-node.ts'
-import type { Waiter } from '../client-wait-queue.ts'
-import { type EntryName, parseEntryName } from '../entry-name.ts'
 import { failureReasonPath, readFailure } from '../failure-reasons.ts'
+import type { Waiter } from '../fallback/client-wait-queue.ts'
 import { nodeQuotaAboveReserve, QUOTA_RECHECK_MS, remainingNodeQuota, withFreedQuota } from '../quota-reserve.ts'
 import { countJobAttempt } from './attempts.ts'
 import { logFieldsOf, type SourceQueue, TakenEntry } from './taken-entry.ts'
@@ -51,8 +50,8 @@ const PIPELINED_FROM = 2
 const TRANSACTION_BYTES_MAX = 32 * 1024
 /** A claim's bytes in a transaction, apart from its paths, its ACL and the client's name. */
 const CLAIM_BYTES = 200
-/** A transaction can exceed a count quota. So it uses only a share of the rest, and those of this many consumers fit at once. */
-const CONSUMERS_MAX = 16
+/** A transaction can exceed a count quota. So it uses only a share of the rest, and those of this many workers fit at once. */
+const WORKERS_MAX = 16
 
 const ONCE = { retry: retries.none }
 const NO_TERMS: ClaimTerms = { fence: null, waiter: null }
@@ -60,29 +59,29 @@ const NO_DATA = new Uint8Array(0)
 
 /**
  * The in-flight claims with empty data (no `mark`), by session and path. Such a claim uses no byte quota. Only its ephemeral owner
- * identifies it, so a session makes only one at a time for each entry.
+ * identifies it, so a session makes only one at a time for each job.
  */
 const unmarkedClaims = new WeakMap<ZooKeeper, Set<string>>()
 
 /** What a batch's transaction does besides claiming. */
 export interface ClaimTerms {
-  /** The versioned write of a queue with limits. If it fails, another consumer was faster. It admits only one transaction. */
+  /** The versioned write of a queue with limits. If it fails, another worker was faster. It admits only one transaction. */
   readonly fence: ((claimCount: number) => TransactionOperation) | null
-  /** The consumer's place in the wait queue, which it gives up with the claims, and keeps if it loses the race. */
+  /** The worker's place in the wait queue, which it gives up with the claims, and keeps if it loses the race. */
   readonly waiter: Waiter | null
 }
 
-/** One entry of a batch. */
+/** One job of a batch. */
 interface Slot {
-  readonly name: EntryName
-  /** The entry's path. */
+  readonly name: layouts.JobName
+  /** The job's path. */
   readonly path: string
   readonly claimPath: string
-  /** `spent`: the entry was claimed, but had no attempts left. */
+  /** `spent`: the job was claimed, but had no attempts left. */
   state: 'unclaimed' | 'spent' | TakenEntry | { readonly error: unknown }
 }
 
-/** The entries that a client has got. `wonCount` also includes those that are not returned because they exceeded `attemptsMax`. */
+/** The jobs that a client has got. `wonCount` also includes those that are not returned because they exceeded `attemptsMax`. */
 interface Claimed {
   readonly entries: TakenEntry[]
   readonly wonCount: number
@@ -98,10 +97,10 @@ interface Batch extends ClaimTerms {
 /** A claim node, if it is the batch's own. */
 type OwnNode = WatchedValue<NodeValue> | null
 
-/** The reads that follow a transaction: its first claim, and all its entries. */
+/** The reads that follow a transaction: its first claim, and all its jobs. */
 type Reads = readonly [first: Promise<OwnNode>, entries: Promise<PromiseSettledResult<NodeValue | null>[]>]
 
-export class EntryClaimer {
+export class JobClaims {
   readonly #zk: ZooKeeper
   readonly #queue: SourceQueue
   readonly #entries: string
@@ -123,14 +122,14 @@ export class EntryClaimer {
     this.#nodeOptions = { kind: 'taken', kinds: ['taken'], data: '', directory: this.#claims, acl: queue.acl }
   }
 
-  /** Claims the entries in one round trip. Rejects only if it got none. */
-  async claimAll(names: readonly EntryName[], signal: AbortSignal, terms: ClaimTerms = NO_TERMS): Promise<Claimed> {
+  /** Claims the jobs in one round trip. Rejects only if it got none. */
+  async claimAll(names: readonly layouts.JobName[], signal: AbortSignal, terms: ClaimTerms = NO_TERMS): Promise<Claimed> {
     const slots = names.map((name) => this.#slotOf(name))
     const size = slots.length === 1 ? 1 : this.#transactionSize(slots, await unlessAborted(signal, this.remainingQuota()))
     return await this.#collect(slots, this.#claimInParts(slots, size, terms, slots[0]), signal)
   }
 
-  /** Lets the leader choose and claim entries. `look` sends the read that follows in the same round trip, and returns them. */
+  /** Lets the leader choose and claim jobs. `look` sends the read that follows in the same round trip, and returns them. */
   claimFromLeader(
     terms: queues.WorkerTerms,
     look: (mark: string) => Promise<readonly HeldJob[]>,
@@ -140,7 +139,7 @@ export class EntryClaimer {
     return this.#collect(slots, this.#askLeader(terms, look, slots), signal)
   }
 
-  #slotOf(name: EntryName): Slot {
+  #slotOf(name: layouts.JobName): Slot {
     return { name, path: `${this.#entries}/${name.name}`, claimPath: `${this.#claims}/${name.name}`, state: 'unclaimed' }
   }
 
@@ -148,7 +147,8 @@ export class EntryClaimer {
   async #askLeader(terms: queues.WorkerTerms, look: (mark: string) => Promise<readonly HeldJob[]>, slots: Slot[]): Promise<void> {
     const zk = this.#zk
     const hooks = hooksOf(zk)
-    const [mark, { sessionId }] = [makeUuid(zk.runtime.random), zk]
+    const mark = makeUuid(zk.runtime.random)
+    const { sessionId } = zk
     const [claiming, looking] = await Promise.allSettled([
       hooks.claimJobs(this.#entries, { terms, text: layouts.claimText(mark, hooks.name) }, this.#queue.acl),
       look(mark),
@@ -159,7 +159,8 @@ export class EntryClaimer {
     // The look returns only claims with this mark, so as many as were granted are the same ones.
     const names = held.length === granted.areCounted.length ? held.map(({ name }) => name) : granted.names()
     for (const [index, name] of names.entries()) {
-      const [slot, job] = [this.#slotOf(parseEntryName(name) as EntryName), held[index]]
+      const slot = this.#slotOf(layouts.parseJobName(name) as layouts.JobName)
+      const job = held[index]
       const isCounted = granted.areCounted[index] === true
       slots.push(slot)
       const filling =
@@ -171,7 +172,7 @@ export class EntryClaimer {
     if (pending.length > 0) await Promise.all(pending)
   }
 
-  /** Reads a claim and its entry in the ordinary way. */
+  /** Reads a claim and its job in the ordinary way. */
   #holdAlone(slot: Slot, mark: string, isCounted: boolean): Promise<void> {
     const batch: Batch = { ...NO_TERMS, slots: [slot], mark }
     return this.#hold(batch, isCounted, this.#read(batch))
@@ -197,7 +198,7 @@ export class EntryClaimer {
       if (!signal.aborted) throw error
       const givingBack = Promise.allSettled([claiming]).then(() => Promise.all(slots.map((slot) => this.#abandon(slot))))
       // Wait briefly until the claims are released. If the caller closed the client before that, these undelivered claims would
-      // count toward their entries' `attemptsMax`.
+      // count toward their jobs' `attemptsMax`.
       using timeout = new Cancellation(this.#zk, 'giving a claim back', { deadlineMs: GIVE_BACK_MS_MAX })
       if (this.#zk.state === 'connected') await untilDoneOrAborted(timeout.signal, givingBack)
       throw error
@@ -223,7 +224,8 @@ export class EntryClaimer {
 
   /** Like `remainingNodeQuota`. A queue that had no quota is checked in the background, so that its claims wait for no further read. */
   async remainingQuota(): Promise<number | null> {
-    const [checkedMs, nowMs] = [this.#unlimitedAtMs, this.#zk.runtime.clock.monotonicMs()]
+    const checkedMs = this.#unlimitedAtMs
+    const nowMs = this.#zk.runtime.clock.monotonicMs()
     if (checkedMs !== null && nowMs - checkedMs < QUOTA_RECHECK_MS) return Number.POSITIVE_INFINITY
     const reading = remainingNodeQuota(this.#zk, this.#queue.path).then((capacity) => {
       this.#unlimitedAtMs = capacity === Number.POSITIVE_INFINITY ? nowMs : null
@@ -234,7 +236,7 @@ export class EntryClaimer {
     return Number.POSITIVE_INFINITY
   }
 
-  /** Filters out the entries whose claims are lost. Those claims do not count as attempts, because no caller received the entries. */
+  /** Filters out the jobs whose claims are lost. Those claims do not count as attempts, because no caller received the jobs. */
   async stillHeld(entries: readonly TakenEntry[], signal: AbortSignal): Promise<readonly TakenEntry[]> {
     const lost = entries.filter((entry) => entry.isOver)
     if (lost.length === 0) return entries
@@ -244,18 +246,18 @@ export class EntryClaimer {
     return await this.stillHeld(others, signal)
   }
 
-  /** Releases an entry, and skips it for `delayMs`. Unless `isCounted`, it keeps its attempt. */
+  /** Releases a job, and skips it for `delayMs`. Unless `isCounted`, it keeps its attempt. */
   skip(entry: TakenEntry, delayMs: number, isCounted = true): Promise<void> {
     this.#queue.terms.skip(nodeNameOf(entry.path), delayMs)
     return isCounted ? entry.release() : this.giveBack(entry)
   }
 
-  /** Releases a claim, and subtracts it from the entry's attempt count. Never rejects. */
+  /** Releases a claim, and subtracts it from the job's attempt count. Never rejects. */
   giveBack(entry: TakenEntry): Promise<void> {
     return entry.giveBackUnseen().catch((error: unknown) => this.#warnOfCountedAttempt(entry.path, error))
   }
 
-  /** Undoes the claim of an entry that no caller will receive. Never rejects. */
+  /** Undoes the claim of a job that no caller will receive. Never rejects. */
   async #abandon({ state, path }: Slot): Promise<void> {
     if (state instanceof TakenEntry) await this.giveBack(state)
     else if (typeof state === 'object' && isZooKeeperError(state.error, 'CLOSED')) this.#warnOfCountedAttempt(path, state.error)
@@ -273,10 +275,10 @@ export class EntryClaimer {
     const pathLength = this.#zk.chroot.length + Math.max(...slots.map(({ path }) => path.length))
     const ownBytes = JSON.stringify(this.#queue.acl).length + hooksOf(this.#zk).name.length
     const bySize = TRANSACTION_BYTES_MAX / (CLAIM_BYTES + ownBytes + 3 * pathLength)
-    return Math.max(1, Math.floor(Math.min(bySize, nodeQuotaAboveReserve(capacity) / CONSUMERS_MAX)))
+    return Math.max(1, Math.floor(Math.min(bySize, nodeQuotaAboveReserve(capacity) / WORKERS_MAX)))
   }
 
-  /** Claims with transactions of up to `size` entries. At a quota or memory limit, only `head` is tried again. Never rejects. */
+  /** Claims with transactions of up to `size` jobs. At a quota or memory limit, only `head` is tried again. Never rejects. */
   async #claimInParts(all: readonly Slot[], size: number, { fence, waiter }: ClaimTerms, head: Slot | undefined): Promise<void> {
     const parts: Promise<void>[] = []
     for (let start = 0; start < (fence === null ? all.length : 1); start += size) {
@@ -293,7 +295,7 @@ export class EntryClaimer {
       await this.#claim(batch).catch((error: unknown) => {
         // The waiter's node uses quota, too.
         if (isQuotaOrMemoryError(error)) batch.waiter?.leave()
-        // The refusal may concern only some of the entries.
+        // The refusal may concern only some of the jobs.
         if (slots.length > 1 && error instanceof TransactionError) return this.#claimInParts(slots, 1, batch, head)
         if (!isQuotaOrMemoryError(error)) throw error
         return slots[0] === head ? this.#claimAtLimit({ ...batch, slots: [head], mark: '' }) : undefined
@@ -319,7 +321,7 @@ export class EntryClaimer {
     }
   }
 
-  /** Creates the claim nodes, provided that all entries still exist. Leaves the slots unclaimed if another client was faster. */
+  /** Creates the claim nodes, provided that all jobs still exist. Leaves the slots unclaimed if another client was faster. */
   async #claim(batch: Batch): Promise<void> {
     for (let failures = 0, isAmbiguous = false, isCounted = true; ;) {
       const departure = batch.waiter?.departure ?? null
@@ -341,7 +343,7 @@ export class EntryClaimer {
           await backOffUntilConnected(this.#zk, null, ++failures)
         } else if (failed === departure) batch.waiter?.leave()
         else if (isAtEntry && !isMissing && isCounted && batch.slots.length === 1) {
-          // An ACL or a quota rejects the temporary child that counts attempts, so claim the entry without counting this attempt.
+          // An ACL or a quota rejects the temporary child that counts attempts, so claim the job without counting this attempt.
           isCounted = false
           this.#warnUncounted(batch.slots[0].path, error)
         } else if (!isLost) throw error
@@ -398,7 +400,7 @@ export class EntryClaimer {
     return layouts.parseClaimText(decodeText(watched.value.data)).mark === mark ? watched : null
   }
 
-  /** Gives each slot its entry, unless its claim is not the batch's own or the entry is gone. */
+  /** Gives each slot its job, unless its claim is not the batch's own or the job is gone. */
   async #hold({ slots, mark }: Batch, isCounted: boolean, [watching, reading]: Reads): Promise<void> {
     // One claim proves the transaction, and has the zxid of all. If it is missing, an operator may have deleted only that one.
     const first = await watching
@@ -421,7 +423,7 @@ export class EntryClaimer {
     return { zk: this.#zk, path: claimPath, name: name.name, options: this.#nodeOptions, sessionId, czxid, changed }
   }
 
-  /** Puts a claimed entry into its slot. Returns a promise only if that needs further requests. */
+  /** Puts a claimed job into its slot. Returns a promise only if that needs further requests. */
   #fill(
     slot: Slot,
     claim: ContenderNode,
@@ -449,7 +451,7 @@ export class EntryClaimer {
     return readFailure(this.#zk, reasonPath, stat).then((failure) => deliver(failure) ?? undefined)
   }
 
-  /** Moves an entry to `failed` whose last allowed attempt ended with `release` or with an expired session. */
+  /** Moves a job to `failed` whose last allowed attempt ended with `release` or with an expired session. */
   async #failExhausted(entry: TakenEntry): Promise<void> {
     const { path } = entry
     const logger = loggerOf(this.#zk)

@@ -1,14 +1,14 @@
-// Tells a consumer that waits behind others whether they leave an entry unclaimed.
+// Tells a worker that waits behind others whether they leave a job unclaimed.
 //
-// It polls a queue that has entries or is in use, because a watch would wake every waiter for every job. It watches a queue that stays
-// empty, and goes back to polling at the first event. While a limit is reached, the entries do not matter, so it sends no requests.
+// It polls a queue that has jobs or is in use, because a watch would wake every waiter for every job. It watches a queue that stays
+// empty, and goes back to polling at the first event. While a limit is reached, the jobs do not matter, so it sends no requests.
 
 import * as layouts from '@tskeeper/protocol/layouts'
 import * as queues from '@tskeeper/protocol/queues'
 import { recheckIntervalMs } from '../../session/background-loop.ts'
 import { retryInSession } from '../../session/retry.ts'
-import { type QueueListing, readListing, retainQueueView, watchBacklog } from '../backlog-cache.ts'
-import { settlesWithin, type Waiter, type WorkProbe } from '../client-wait-queue.ts'
+import { type QueueListing, readListing, retainQueueView, watchBacklog } from './backlog-cache.ts'
+import { settlesWithin, type Waiter, type WorkProbe } from './client-wait-queue.ts'
 import type { TakenQueue } from './named-claims.ts'
 
 /** By their terms. Many concurrent calls share a listing, and each would otherwise step over the jobs of all others. */
@@ -21,7 +21,9 @@ export function chooseFromListing(
   terms: queues.WorkerTerms,
   interruptionsOf: queues.KnownQueue['interruptionsOf'] = () => 0,
 ): queues.Choice {
-  const [[index, claims], all, nowMs] = [listing, Number.POSITIVE_INFINITY, queue.zk.runtime.clock.nowMs()]
+  const [index, claims] = listing
+  const all = Number.POSITIVE_INFINITY
+  const nowMs = queue.zk.runtime.clock.nowMs()
   queue.terms.backlogSize = index.size
   queue.terms.keepPassedOver((name) => index.get(name) !== undefined)
   const choose = (count: number): queues.Choice => {
@@ -37,16 +39,16 @@ export function chooseFromListing(
   return choices.getOrInsertComputed(JSON.stringify({ ...terms, count, nowMs: 0 }), () => choose(count))
 }
 
-export class EntryProbe implements WorkProbe {
+export class JobProbe implements WorkProbe {
   readonly #queue: TakenQueue
   readonly #waiter: Waiter
   readonly #signal: AbortSignal
   readonly #entries: string
-  /** The number of entries minus claims at the last listing, counted over the existing nodes and over all nodes ever created. */
+  /** The number of jobs minus claims at the last listing, counted over the existing nodes and over all nodes ever created. */
   #balances = ''
-  /** Until when no entry is due, unless the balances change. */
+  /** Until when no job is due, unless the balances change. */
   #dueMs = 0
-  /** The `cversion` of the entries' directory at the last poll. */
+  /** The `cversion` of the jobs' directory at the last poll. */
   #cversion: number | null = null
   /** Whether the last poll found the queue empty, and unchanged since the poll before. */
   #isQuiet = false
@@ -60,7 +62,7 @@ export class EntryProbe implements WorkProbe {
     this.#entries = `${queue.path}/${layouts.ENTRIES_DIRECTORY}`
   }
 
-  /** Reports no work on an error, so that a temporarily revoked permission fails only the consumer at the head of the wait queue. */
+  /** Reports no work on an error, so that a temporarily revoked permission fails only the worker at the head of the wait queue. */
   hasWork(): Promise<boolean> {
     this.#isQuiet = false
     return this.#poll().catch(() => false)
@@ -77,9 +79,10 @@ export class EntryProbe implements WorkProbe {
     return false
   }
 
-  /** Lists the queue only if an entry is due, or a balance has changed. A job that is put, claimed and finished changes neither balance. */
+  /** Lists the queue only if a job is due, or a balance has changed. A job that is put, claimed and finished changes neither balance. */
   async #poll(): Promise<boolean> {
-    const [{ zk, path, terms }, signal] = [this.#queue, this.#signal]
+    const { zk, path, terms } = this.#queue
+    const signal = this.#signal
     if (this.#refusal !== null && (zk.runtime.clock.monotonicMs() < this.#refusal.untilMs || (await this.#isAtLimit()))) {
       retainQueueView(zk, this.#entries)
       return false
@@ -101,7 +104,7 @@ export class EntryProbe implements WorkProbe {
     const [backlog, claims] = await readListing(zk, path, signal)
     const { jobs, nextMs } = chooseFromListing(this.#queue, [backlog, claims], terms.of(1, null))
     this.#balances = balances
-    // Cache the due time only if the listing agrees with the Stats' child counts: an entry may have been claimed between the reads.
+    // Cache the due time only if the listing agrees with the Stats' child counts: a job may have been claimed between the reads.
     this.#dueMs =
       jobs.length === 0 && backlog.size - (claims?.length ?? 0) === unclaimedCount ? Math.min(nextMs, terms.nextMs) : 0
     return jobs.length > 0 && !(await this.#isAtLimit())

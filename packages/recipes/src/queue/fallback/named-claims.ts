@@ -2,19 +2,19 @@
 // So does a worker whose servers have refused the leader's claims, because only these know what to do at a quota or with an odd ACL.
 
 import type { ZooKeeper } from '@tskeeper/client'
+import { parseJobName } from '@tskeeper/protocol/layouts'
 import * as queues from '@tskeeper/protocol/queues'
 import { rootClientOf } from '../../nodes/directory.ts'
 import { unlessAborted, untilDoneOrAborted } from '../../session/cancellation.ts'
-import type { Waiter } from '../client-wait-queue.ts'
-import { parseEntryName } from '../entry-name.ts'
 import type { QueueExtension } from '../queue-extension.ts'
 import type { QueueLimiter } from '../queue-limits.ts'
 import type { QueuePause } from '../queue-pause.ts'
-import type { CrashIsolation } from './crash-isolation.ts'
-import type { EntryClaimer } from './entry-claimer.ts'
-import type { QueueDirectories } from './queue-directories.ts'
-import type { SourceQueue } from './taken-entry.ts'
-import type { ConsumerSlots, Step } from './taker-states.ts'
+import type { CrashIsolation } from '../take/crash-isolation.ts'
+import type { JobClaims } from '../take/job-claims.ts'
+import type { QueueDirectories } from '../take/queue-directories.ts'
+import type { Step, WorkerSlots } from '../take/take-states.ts'
+import type { SourceQueue } from '../take/taken-entry.ts'
+import type { Waiter } from './client-wait-queue.ts'
 
 /** A claim that takes longer, as across a reconnect, is given back if a pause has begun: the operator may have seen no running job. */
 const SLOW_CLAIM_MS = 1_000
@@ -50,17 +50,17 @@ const passedOfChoice = new WeakMap<queues.Choice, number>()
 
 export class NamedClaims {
   readonly #queue: TakenQueue
-  readonly #claimer: EntryClaimer
+  readonly #claimer: JobClaims
   /** The size limit of the next batch. It shrinks while claims fail because of a quota, or of rivals that ignore the wait queue. */
   #batchMax: number = queues.BATCH_MAX
 
-  constructor(queue: TakenQueue, claimer: EntryClaimer) {
+  constructor(queue: TakenQueue, claimer: JobClaims) {
     this.#queue = queue
     this.#claimer = claimer
   }
 
   /** Tries once to claim the first jobs. The claims' transaction also deletes the node of `waiter`. */
-  async claim(choose: Chooser, slots: ConsumerSlots, waiter: Waiter | null, signal: AbortSignal): Promise<NamedStep> {
+  async claim(choose: Chooser, slots: WorkerSlots, waiter: Waiter | null, signal: AbortSignal): Promise<NamedStep> {
     const { zk, path } = this.#queue
     const all = callsOfClient.getOrInsertComputed(rootClientOf(zk), () => new Map())
     const calls = all.getOrInsertComputed(zk.chroot + path, () => ({ wantedCount: 0, claiming: new Map() }))
@@ -104,7 +104,7 @@ export class NamedClaims {
     const names = open
       .slice(0, Math.min(count, admission?.count ?? count))
       .filter(({ risk }) => risk === 0 || isolation?.reserve(risk))
-      .flatMap(({ name }) => parseEntryName(name) ?? [])
+      .flatMap(({ name }) => parseJobName(name) ?? [])
     if (names.length === 0) {
       // The other call may be cancelled, and give its job back.
       await unlessAborted(signal, Promise.allSettled(calls.claiming.values()))
@@ -116,7 +116,7 @@ export class NamedClaims {
     const { entries, wonCount } = await claiming.finally(() => names.forEach(({ name }) => calls.claiming.delete(name)))
     this.#adaptBatch(names.length, wonCount, fence !== null)
     if (wonCount === 0) return { finding: 'rivals' }
-    // After an error, deliver the entries as usual, or their claims would stay.
+    // After an error, deliver the jobs as usual, or their claims would stay.
     if (zk.runtime.clock.monotonicMs() - checkedMs > SLOW_CLAIM_MS && (await pause.isInEffect(signal).catch(() => false))) {
       await untilDoneOrAborted(signal, Promise.all(entries.map((entry) => this.#claimer.giveBack(entry))))
       return { finding: 'paused' }

@@ -1,4 +1,4 @@
-// The idle workers of one queue on this member. A place in the line is a child watch, so it is counted and removed as watches are.
+// The idle workers of one queue on this member. A place in the wait queue is a child watch, so it is counted and removed as watches are.
 //
 // A free job wakes only as many workers as it needs, the longest waiting first. But a woken worker may be frozen. So while a job stays
 // free, each wave wakes four times as many as the one before, and the fifth wakes all.
@@ -6,7 +6,7 @@
 import { type ByteArea, byteAreaOf, type Database, WATCH_STANDARD } from '@tskeeper/core'
 import type { TimerHandle } from '@tskeeper/protocol/basics'
 import { dueMs } from '@tskeeper/protocol/layouts'
-import { chooseJobs, linePathOf, type Room, roomOf, type WorkerTerms } from '@tskeeper/protocol/queues'
+import { chooseJobs, type Room, roomOf, type WorkerTerms, waitQueuePathOf } from '@tskeeper/protocol/queues'
 import { EventType, utf8Bytes } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { EventLoop } from '../runtime/scheduler.ts'
@@ -28,7 +28,7 @@ interface Waiter {
   readonly changeCount: number
 }
 
-export class WorkerLine {
+export class WorkerWaitQueue {
   private readonly queue: ServedQueue
   private readonly isRankTime: boolean
   private readonly watches: Database['watches']
@@ -38,7 +38,7 @@ export class WorkerLine {
   /** The jobs that woken workers are expected to claim. */
   private readonly promised = new Map<ClientConnection, number>()
   /** For each connection that has used this line, the set of its lines. */
-  private readonly users = new Map<ClientConnection, Set<WorkerLine>>()
+  private readonly users = new Map<ClientConnection, Set<WorkerWaitQueue>>()
   private changeCount = 0
   private waveCount = 0
   private isCheckDue = false
@@ -52,20 +52,24 @@ export class WorkerLine {
     this.isRankTime = isRankTime
     this.watches = watches
     this.runtime = runtime
-    this.path = byteAreaOf(utf8Bytes(linePathOf(queue.paths.entries, isRankTime)))
+    this.path = byteAreaOf(utf8Bytes(waitQueuePathOf(queue.paths.entries, isRankTime)))
   }
 
   /** Guesses the room for claims. Only the leader's clock counts, which is at least as far from the last write as this member's. */
   room(): Room {
     const { clock } = this.runtime
     const settings = this.queue.settings(this.queue, clock.nowMs())
-    const [mtimeMs, nowMs] = [Math.max(settings.log?.mtimeMs ?? 0, settings.timedPause?.ctimeMs ?? 0), clock.monotonicMs()]
+    const mtimeMs = Math.max(settings.log?.mtimeMs ?? 0, settings.timedPause?.ctimeMs ?? 0)
+    const nowMs = clock.monotonicMs()
     if (mtimeMs === 0) return roomOf(settings)
     if (mtimeMs !== this.written.mtimeMs) this.written = { mtimeMs, seenMs: nowMs }
     return roomOf({ ...settings, nowMs: Math.max(settings.nowMs, mtimeMs + nowMs - this.written.seenMs) })
   }
 
-  /** Records a look, with the room and the next due time that it has seen. With `terms`, the worker joins the line, or keeps its place. */
+  /**
+   * Records a look, with the room and the next due time that it has seen. With `terms`, the worker joins the wait queue, or keeps its
+   * place.
+   */
   noteLook(connection: ClientConnection, terms: WorkerTerms | null, room: Room, nextMs: number): void {
     const wasPromised = this.promised.delete(connection)
     if (terms !== null) {
@@ -85,7 +89,7 @@ export class WorkerLine {
     this.checkSoon()
   }
 
-  noteUser(connection: ClientConnection, lines: Set<WorkerLine>): void {
+  noteUser(connection: ClientConnection, lines: Set<WorkerWaitQueue>): void {
     this.users.set(connection, lines.add(this))
   }
 

@@ -1,9 +1,9 @@
-// Gives a client the entries of a queue whose servers keep no index, at a cost that does not grow with their number.
+// Gives a client the jobs of a queue whose servers keep no index, at a cost that does not grow with their number.
 //
 // A short queue is listed each time. A long one is listed once, and then followed with a persistent watch. Its events are only
 // collected. `read` asks for the Stat of the directory, and applies the events that arrived before the reply. A server sends events
 // before the replies that show their changes, so the result is what a list would have shown in place of that reply. In particular,
-// it never shows half of a transaction, such as a retry that has deleted its entry and not yet created the successor.
+// it never shows half of a transaction, such as a retry that has deleted its job and not yet created the successor.
 //
 // Events can be missing: servers drop those of unreadable nodes, and Apache's lose watches in a restore. But `cversion` counts the
 // children that were created or deleted. If the events do not add up to the Stat, the view lists the directory again.
@@ -13,26 +13,28 @@ import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
 import { warn } from '@tskeeper/client/internal/warning-logger'
 import * as layouts from '@tskeeper/protocol/layouts'
 import * as queues from '@tskeeper/protocol/queues'
-import { listDirectory, nodeNameOf, parentPathOf, rootClientOf } from '../nodes/directory.ts'
-import { sleepWhileOpen } from '../session/background-loop.ts'
-import { unlessAborted } from '../session/cancellation.ts'
-import { isSessionExpiredError, isTransientError, retryAcrossSessions } from '../session/retry.ts'
-import { watchChildren } from '../session/shared-watch.ts'
+import { listDirectory, nodeNameOf, parentPathOf, rootClientOf } from '../../nodes/directory.ts'
+import { sleepWhileOpen } from '../../session/background-loop.ts'
+import { unlessAborted } from '../../session/cancellation.ts'
+import { isSessionExpiredError, isTransientError, retryAcrossSessions } from '../../session/retry.ts'
+import { watchChildren } from '../../session/shared-watch.ts'
 
-/** From this size on, a queue is cached in a `QueueView`. Listing a shorter queue is cheaper than watching other consumers' claims. */
+/** From this size on, a queue is cached in a `QueueView`. Listing a shorter queue is cheaper than watching other workers' claims. */
 const WATCHED_QUEUE_SIZE_MIN = 100
 /** The largest backlog that has been measured. */
 export const BACKLOG_TESTED_MAX = 200_000
-/** Warn when all entry names together exceed this: half of a client's default reply limit. Queues with long keys reach it first. */
+/** Warn when all job names together exceed this: half of a client's default reply limit. Queues with long keys reach it first. */
 const NAME_LENGTH_MAX = 32 * 1024 * 1024
 /** An unused `QueueView` is discarded after one to two times this period. */
 const UNUSED_MS = 120_000
-/** A `QueueView` removes its watch once its buffered events outnumber its entries by this much, because listing again is then cheaper. */
+/** A `QueueView` removes its watch once its buffered events outnumber its jobs by this much, because listing again is then cheaper. */
 const EVENTS_SPARE = 1_000
 
 type JobIndex = queues.JobIndex
 
-/** A queue's entries, and the names of its claims, which the index gets only when it is used. `claims` is null if their directory is missing. */
+/**
+ * A queue's jobs, and the names of its claims, which the index gets only when it is used. `claims` is null if their directory is missing.
+ */
 export type QueueListing = readonly [index: JobIndex, claims: readonly string[] | null]
 
 interface Listing<Result = unknown> {
@@ -56,7 +58,7 @@ const clientsWithoutWatches = new WeakSet<ZooKeeper>()
  */
 const WITHOUT_RETRY = { retry: retries.none }
 
-/** The entries of a queue, at least as new as the call. They change with later calls, so use them before the next `await`. */
+/** The jobs of a queue, at least as new as the call. They change with later calls, so use them before the next `await`. */
 export async function readBacklog(zk: ZooKeeper, directory: string, signal: AbortSignal | null): Promise<JobIndex> {
   const view = viewOf(zk, directory)
   if (view !== undefined) return await unlessAborted(signal, view.read())
@@ -88,7 +90,8 @@ function shareListing<Result>(
   list: () => Promise<Result>,
   listAgain: () => Promise<Result>,
 ): Promise<Result> {
-  const [lists, key] = [listsOfClient.getOrInsertComputed(rootClientOf(zk), () => new Map()), zk.chroot + directory]
+  const lists = listsOfClient.getOrInsertComputed(rootClientOf(zk), () => new Map())
+  const key = zk.chroot + directory
   const running = lists.get(key) as Listing<Result> | undefined
   if (running !== undefined) return unlessAborted(signal, (running.next ??= running.result.then(listAgain, listAgain)))
   const result = list().finally(() => lists.delete(key))
@@ -96,7 +99,7 @@ function shareListing<Result>(
   return result
 }
 
-/** Like `readBacklog`, with a promise that settles when the entries may have changed. Null if the directory is missing. */
+/** Like `readBacklog`, with a promise that settles when the jobs may have changed. Null if the directory is missing. */
 export async function watchBacklog(
   zk: ZooKeeper,
   directory: string,
@@ -115,13 +118,13 @@ export async function watchBacklog(
   return { value, changed: viewOf(zk, directory) === undefined ? list.changed : Promise.resolve(), mayMissChanges: false }
 }
 
-/** Keeps an idle consumer's `QueueView` from expiring. Otherwise the next change would make all idle consumers list the queue at once. */
+/** Keeps an idle worker's `QueueView` from expiring. Otherwise the next change would make all idle workers list the queue at once. */
 export function retainQueueView(zk: ZooKeeper, directory: string): void {
   const view = viewOf(zk, directory)
   if (view !== undefined) view.isUsed = true
 }
 
-/** Warns if the queue has too many entries, or if their names are too long. `nameLength` is the total length of all names. */
+/** Warns if the queue has too many jobs, or if their names are too long. `nameLength` is the total length of all names. */
 export function warnIfQueueTooLong(zk: ZooKeeper, directory: string, size: number, nameLength = 0): void {
   if (size <= BACKLOG_TESTED_MAX && nameLength <= NAME_LENGTH_MAX) return
   const excess =
@@ -136,7 +139,7 @@ function viewOf(zk: ZooKeeper, directory: string): QueueView | undefined {
   return viewsOfClient.get(rootClientOf(zk))?.get(zk.chroot + directory)
 }
 
-/** Builds a backlog from entry names. For a long queue, also creates a `QueueView` that later calls reuse. */
+/** Builds a backlog from job names. For a long queue, also creates a `QueueView` that later calls reuse. */
 function backlogOf(zk: ZooKeeper, directory: string, names: readonly string[]): JobIndex {
   const backlog = new queues.JobIndex()
   backlog.setEntries(names)
@@ -150,7 +153,7 @@ function backlogOf(zk: ZooKeeper, directory: string, names: readonly string[]): 
   return backlog
 }
 
-/** A cache of a long queue's entries, updated by a watch. Only `read` sets the watch, so a one-off call like `size` causes no events. */
+/** A cache of a long queue's jobs, updated by a watch. Only `read` sets the watch, so a one-off call like `size` causes no events. */
 class QueueView {
   readonly #zk: ZooKeeper
   readonly #directory: string
@@ -211,7 +214,8 @@ class QueueView {
   }
 
   async #update(): Promise<void> {
-    const [zk, directory] = [this.#zk, this.#directory]
+    const zk = this.#zk
+    const directory = this.#directory
     if (this.#stat !== undefined && (await zk.exists(directory, WITHOUT_RETRY).then((stat) => this.#catchUp(stat)))) return
     this.#unwatch()
     await this.#addWatch()
@@ -242,7 +246,8 @@ class QueueView {
 
   /** Applies the collected events to the backlog. Returns false instead if they do not account for the directory's new Stat. */
   #catchUp(stat: Stat | null): boolean {
-    const [before, events] = [this.#stat, this.#takeEventsUntil(stat)]
+    const before = this.#stat
+    const events = this.#takeEventsUntil(stat)
     if (before === undefined || before?.czxid !== stat?.czxid) return false
     if (before === null || stat === null) return true
     const pzxid = events.length === 0 ? before.pzxid : (events.at(-1)?.zxid ?? stat.pzxid)

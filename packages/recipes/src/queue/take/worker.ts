@@ -1,14 +1,15 @@
-// The loop behind `process`: takes entries while a slot is free, runs the handler, and acknowledges, retries or fails each entry.
+// The loop behind `process`: takes jobs while a slot is free, runs the handler, and acknowledges, retries or fails each job.
 //
-// A busy consumer sends the acknowledgements of its finished jobs, and directly behind them the claims for their slots. Servers apply a
+// A busy worker sends the acknowledgements of its finished jobs, and directly behind them the claims for their slots. Servers apply a
 // session's writes in order, so each slot is free when its claim is applied, and the next handler starts only after the
-// acknowledgement's reply. A consumer that must list the queue does so ahead of both, where the listing waits for no fsync.
+// acknowledgement's reply. A worker that must list the queue does so ahead of both, where the listing waits for no fsync.
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import * as checks from '@tskeeper/client/internal/argument-checks'
 import { inspected } from '@tskeeper/client/internal/callback-errors'
 import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
 import { loggerOf, warnOfIncident } from '@tskeeper/client/internal/warning-logger'
+import { RANK_MAX } from '@tskeeper/protocol/layouts'
 import { failureReasonText, type Rule, rules } from '../../argument-rules.ts'
 import { nodeNameOf } from '../../nodes/directory.ts'
 import { handlerBackoffMs, repeatAcrossSessions } from '../../session/background-loop.ts'
@@ -16,15 +17,14 @@ import { Cancellation, pause, unlessAborted, untilAborted } from '../../session/
 import { combineAbortSignals, isCausedByAbort } from '../../session/lease-loss-signal.ts'
 import { isClientTerminated, isQuotaOrMemoryError, isSessionExpiredError } from '../../session/retry.ts'
 import { runWithTimeLimit, TIME_LIMIT_RULE } from '../../session/time-limit.ts'
-import type { QueueListing } from '../backlog-cache.ts'
-import { settlesWithin } from '../client-wait-queue.ts'
-import { RANK_MAX } from '../entry-name.ts'
+import type { QueueListing } from '../fallback/backlog-cache.ts'
+import { settlesWithin } from '../fallback/client-wait-queue.ts'
 import { mayBeAtCountQuota } from '../quota-reserve.ts'
 import { QUEUE_OPTION_HINTS } from './attempts.ts'
 import { CrashIsolation, type QueueSettings } from './crash-isolation.ts'
 import { giveBackDelayOf, isAbortBy } from './give-back-error.ts'
+import type { WorkerSlots } from './take-states.ts'
 import { FULL_TARGET_MS, logFieldsOf, type TakenEntry } from './taken-entry.ts'
-import type { ConsumerSlots } from './taker-states.ts'
 
 /** One attempt at a job. */
 export interface JobContext extends Pick<TakenEntry, 'id' | 'path' | 'attempt' | 'firstDueMs' | 'fencingToken'> {
@@ -48,7 +48,7 @@ export interface ProcessOptions {
    * How many jobs run at once. 1 by default.
    *
    * A crash costs every running job of the process an attempt, so several crashing jobs can move a healthy job to `failed`. To
-   * isolate such jobs, run them in processes with one consumer and a `concurrency` of 1, or each in a child process.
+   * isolate such jobs, run them in processes with one worker and a `concurrency` of 1, or each in a child process.
    *
    * With an `attemptsMax` of 2 or more, these rules limit the harm. They apply to a job that was *interrupted*: an attempt had no
    * result, as after a crash or a `release`.
@@ -72,7 +72,7 @@ export interface ProcessOptions {
    */
   readonly timeoutMs?: number
   /**
-   * Shuts the consumer down, which waits for the running jobs. A job keeps its attempt if it has not started, if its handler throws
+   * Shuts the worker down, which waits for the running jobs. A job keeps its attempt if it has not started, if its handler throws
    * `GiveBackError`, or if it fails with this signal's reason or an `AbortError`, as `fetch(url, { signal: shutdown })` does.
    */
   readonly signal?: AbortSignal
@@ -92,22 +92,22 @@ interface Slot {
   state: JobState
 }
 
-/** The queue operations and settings that a consumer uses. */
+/** The queue operations and settings that a worker uses. */
 interface Source<T> extends QueueSettings {
   /** Sends a listing of the queue before it returns. Null if `take` would not begin with one. */
   list(signal: AbortSignal): Promise<QueueListing> | null
-  /** Waits for entries and claims them. Returns none if crash isolation requires running jobs to finish first. */
-  take(slots: ConsumerSlots, signal: AbortSignal, listing: Promise<QueueListing> | null): Promise<readonly TakenEntry[]>
-  /** Releases an entry without counting the attempt. Never rejects. */
+  /** Waits for jobs and claims them. Returns none if crash isolation requires running jobs to finish first. */
+  take(slots: WorkerSlots, signal: AbortSignal, listing: Promise<QueueListing> | null): Promise<readonly TakenEntry[]>
+  /** Releases a job without counting the attempt. Never rejects. */
   giveBack(entry: TakenEntry): Promise<void>
-  /** Releases an entry, and skips it for `delayMs`. */
+  /** Releases a job, and skips it for `delayMs`. */
   passOver(entry: TakenEntry, delayMs: number, isCounted: boolean): Promise<void>
   /** Resolves when the queue has a `runningMax`. */
   untilMaximumIsSet(signal: AbortSignal): Promise<void>
   decode(data: Uint8Array): T
 }
 
-/** How often a consumer polls the queue while crash isolation keeps it waiting. */
+/** How often a worker polls the queue while crash isolation keeps it waiting. */
 const RECHECK_MS = 500
 /** Handlers that keep the event loop busy for longer than this start one by one, so that pings and acknowledgements get out. */
 const BLOCKING_MS = 100
@@ -117,7 +117,7 @@ const DELAY = rules.duration(
 )
 const isDelay = (value: unknown): value is number => inspected(() => DELAY.check(value, () => undefined) === value, false)
 
-export const CONSUMER_OPTIONS_RULE: Rule = checks.endlessOptions<ProcessOptions>(
+export const WORKER_OPTIONS_RULE: Rule = checks.endlessOptions<ProcessOptions>(
   {
     concurrency: rules.numeric(rules.integer(1)),
     backoff: { check: (value, warn) => (typeof value === 'function' ? value : DELAY.check(value, warn)) },
@@ -145,14 +145,14 @@ function contextOf(entry: TakenEntry, signalOf: () => AbortSignal): JobContext {
 }
 
 /** One call of `process`. */
-export class Consumer<T> implements ConsumerSlots {
+export class Worker<T> implements WorkerSlots {
   /** Limits the harm of crashing jobs. Null if attempts are unlimited, or if no job runs twice. */
   readonly isolation: CrashIsolation | null
   readonly #zk: ZooKeeper
   readonly #source: Source<T>
   readonly #handler: JobHandler<T>
   readonly #options: ProcessOptions
-  /** Aborted when the consumer stops taking entries. */
+  /** Aborted when the worker stops taking jobs. */
   readonly #stop = new AbortController()
   readonly #slots = new Set<Slot>()
   /** The number of `#slots` in each state. */
@@ -176,7 +176,7 @@ export class Consumer<T> implements ConsumerSlots {
   }
 
   get free(): number {
-    // Report at least one slot, because a program may lower `concurrency` while the consumer waits for an entry.
+    // Report at least one slot, because a program may lower `concurrency` while the worker waits for a job.
     return Math.max(1, Math.min(this.#startsMax, this.#freeSlots + this.#counts.leaving))
   }
 
@@ -234,8 +234,8 @@ export class Consumer<T> implements ConsumerSlots {
       if (clock.monotonicMs() - turnMs > BLOCKING_MS) turnMs = await pause(this.#zk, 1, null).then(() => clock.monotonicMs())
       void this.#runInSlot({ entry, state: 'running' }, signal)
     }
-    // Measure the blocking time in a timer, to include handlers that block only after an `await`. Leave out the time after the last handler:
-    // on an overloaded machine every timer is late, and smaller batches would add to the load.
+    // Measure the blocking time in a timer, to include handlers that block only after an `await`. Leave out the time after the last
+    // handler: on an overloaded machine every timer is late, and smaller batches would add to the load.
     if ((this.#options.concurrency ?? 1) > 1) {
       timers.after(0, () => {
         const endMs = this.#counts.running > 0 ? clock.monotonicMs() : this.#idleSinceMs
@@ -363,7 +363,7 @@ export class Consumer<T> implements ConsumerSlots {
     return this.#retry(slot, error, delayMs)
   }
 
-  /** Unless the claim was lost, the consumer stops, because it would otherwise repeat the same jobs forever. */
+  /** Unless the claim was lost, the worker stops, because it would otherwise repeat the same jobs forever. */
   async #afterRefusedAcknowledgement(entry: TakenEntry, error: unknown): Promise<void> {
     await using _ = entry
     if (!isSessionExpiredError(error)) throw error
@@ -394,7 +394,7 @@ export class Consumer<T> implements ConsumerSlots {
     return this.#return(slot, this.#putBack(slot, moving, delayMs ?? 0, true))
   }
 
-  /** Waits for an entry's move. If a quota, an ACL or its size prevents that, delays the entry by keeping its claim. */
+  /** Waits for a job's move. If a quota, an ACL or its size prevents that, delays the job by keeping its claim. */
   async #putBack(slot: Slot, moving: Promise<void>, delayMs: number, isCounted: boolean): Promise<void> {
     const { entry } = slot
     try {

@@ -39,7 +39,9 @@ test('no more jobs run at once than concurrency allows, and a shutdown finishes 
   await using world = await World.start()
   const queue = new FifoQueue(await world.client(), PATH, TEXT)
   for (const job of 'abcde') await queue.put(job)
-  const [stop, finish, started] = [new AbortController(), latch(), new Map<string, AbortSignal>()]
+  const stop = new AbortController()
+  const finish = latch()
+  const started = new Map<string, AbortSignal>()
   const handler = (job: string, { signal }: JobContext) => started.set(job, signal) && finish.opened
   const processing = queue.process(handler, { concurrency: 3, signal: stop.signal })
   await until(() => started.size === 3)
@@ -64,9 +66,11 @@ test('a handler can copy its context, or first read the signal after the job', a
 
 test('a cancelled take does not disturb one that began with it', async () => {
   await using world = await World.start()
-  const [queue, stop] = [new FifoQueue(await world.client(), PATH), new AbortController()]
+  const queue = new FifoQueue(await world.client(), PATH)
+  const stop = new AbortController()
   const path = await queue.put('job')
-  const [cancelled, other] = [queue.take({ signal: stop.signal }), queue.take()]
+  const cancelled = queue.take({ signal: stop.signal })
+  const other = queue.take()
   setImmediate(() => stop.abort())
   await expect(cancelled).rejects.toMatchObject({ code: 'ABORTED' })
   expect((await other).path).toBe(path)
@@ -74,7 +78,8 @@ test('a cancelled take does not disturb one that began with it', async () => {
 
 test('a shutdown during a claim uses up no attempt', async () => {
   await using world = await World.start()
-  const [zk, stop] = [await world.client(), new AbortController()]
+  const zk = await world.client()
+  const stop = new AbortController()
   const queue = new FifoQueue(zk, PATH, { attemptsMax: 1 })
   await queue.put('job')
   await zk.create(`${PATH}/taken`)
@@ -88,7 +93,8 @@ test('a failed job keeps its last reason and time, and requeue gives it its posi
   const zk = await world.client(collect([]))
   const queue = new PriorityQueue(zk, PATH, { ...TEXT, attemptsMax: 2 })
   await queue.put('job', { priority: 5 })
-  const [stop, beganMs] = [new AbortController(), Date.now()]
+  const stop = new AbortController()
+  const beganMs = Date.now()
   const handler = (_: string, { attempt }: JobContext): never => {
     if (attempt === 2) stop.abort()
     throw new RangeError(`attempt ${attempt}`)
@@ -101,7 +107,8 @@ test('a failed job keeps its last reason and time, and requeue gives it its posi
   await queue.put('urgent', { priority: 1 })
   await Promise.all([world.proxy.loseReplyTo(Opcode.multi, 1), requeueThrough(world)])
   expect([await failed?.requeue(), await queue.size(), await zk.children(`${PATH}/failed/reasons`)]).toEqual([false, 2, []])
-  const [first, second] = [await queue.take(), await queue.take()]
+  const first = await queue.take()
+  const second = await queue.take()
   expect([decodeText(first.data), decodeText(second.data), second.attempt, second.failure]).toEqual(['urgent', 'job', 1, null])
   await expect(second.requeue()).rejects.toMatchObject({ code: 'BAD_ARGUMENTS' })
 })
@@ -181,7 +188,8 @@ test('closing the client ends the call, and a session that is not renewed reject
   const queue = new FifoQueue(await world.client(), PATH, { attemptsMax: 2 })
   await queue.put('job')
   for (const ending of ['closed', 'SESSION_EXPIRED']) {
-    const [zk, running] = [await world.client(), latch()]
+    const zk = await world.client()
+    const running = latch()
     const handler = (_: unknown, { signal }: JobContext) => {
       running.open()
       return untilAborted(signal)
@@ -213,7 +221,9 @@ test('a job that cannot be renamed is held for its delay while others run, also 
   await using world = await World.start()
   const errors: string[] = []
   const zk = await world.client(collect(errors))
-  const [queue, stop, seen] = [new FifoQueue(zk, PATH, TEXT), new AbortController(), [] as string[]]
+  const queue = new FifoQueue(zk, PATH, TEXT)
+  const stop = new AbortController()
+  const seen = [] as string[]
   for (const job of ['bad', 'good']) await queue.put(job)
   await zk.setAcl(`${PATH}/entries`, anybodyMay(Perm.read | Perm.delete))
   const handler = (job: string) => (seen.push(job) && job === 'bad' ? Promise.reject(new Error(job)) : stop.abort())
@@ -261,9 +271,11 @@ test('after a crash the suspects run one at a time, so only the job that crashes
   const errors: string[] = []
   const queue = new FifoQueue(await world.client(), PATH, TEXT)
   for (const job of ['a', 'crash', 'b', 'c', 'd', 'e']) await queue.put(job)
-  const [runs, full] = [[] as string[], latch()]
+  const runs = [] as string[]
+  const full = latch()
   for (let life = 0; life < 3; life++) {
-    const [zk, running] = [await world.client(collect(errors)), new Set<string>()]
+    const zk = await world.client(collect(errors))
+    const running = new Set<string>()
     const handler = async (job: string, { signal }: JobContext): Promise<void> => {
       running.add(job)
       if (running.size === 4) full.open()
@@ -299,7 +311,9 @@ test.each([
   const held = await queue.take()
   await (await queue.take()).retry({ delayMs: 0 })
   const zk = await world.client({ runtime: { ...other.runtime, clock: Object.create(other.runtime.clock) } })
-  const [seen, finish, stop] = [[] as string[], latch(), new AbortController()]
+  const seen = [] as string[]
+  const finish = latch()
+  const stop = new AbortController()
   // The consumer reads the start of a job just after it has called the handler.
   const backdate = () =>
     vi.spyOn(zk.runtime.clock, 'monotonicMs').mockReturnValueOnce(other.runtime.clock.monotonicMs() - setting.skippedMs)
@@ -307,12 +321,14 @@ test.each([
   const worker = new FifoQueue(zk, PATH, { ...TEXT, attemptsMax: setting.attemptsMax })
   const processing = worker.process(handler, { concurrency: 2, signal: stop.signal })
   await until(() => seen.length === 1)
-  const [exists, looks] = [vi.spyOn(zk, 'exists'), recordLooks(zk)]
+  const exists = vi.spyOn(zk, 'exists')
+  const looks = recordLooks(zk)
   const sightCount = (): number =>
     exists.mock.calls.filter(([path]) => path === held.path).length + looks().filter(({ deferred }) => deferred.length > 0).length
   await held.release()
   await until(() => seen.length === 2 || sightCount() > 1)
-  const [lists, laterLooks] = [vi.spyOn(zk, 'children'), recordLooks(zk)]
+  const lists = vi.spyOn(zk, 'children')
+  const laterLooks = recordLooks(zk)
   await until(() => seen.length === 2 || lists.mock.calls.length > 4 || laterLooks().length > 2)
   expect(seen).toEqual(setting.waits ? ['slow'] : ['slow', 'suspect'])
   finish.open()
@@ -336,7 +352,8 @@ test('the log names the job, its attempt and what becomes of it', async () => {
 test('handlers that block start one by one, with a turn of the event loop in between', async () => {
   await using world = await World.start({ maxSessionTimeout: 600_000 })
   const { runtime } = await world.client()
-  let [blockedMs, turns] = [0, 0]
+  let blockedMs = 0
+  let turns = 0
   const clock = { nowMs: () => runtime.clock.nowMs(), monotonicMs: () => runtime.clock.monotonicMs() + blockedMs }
   const queue = new FifoQueue(await world.client({ runtime: { ...runtime, clock }, sessionTimeoutMs: 600_000 }), PATH, TEXT)
   await Promise.all(Array.from({ length: 80 }, (_, index) => queue.put(index < 40 ? 'quick' : 'slow')))
@@ -381,7 +398,8 @@ test('a program may lower the concurrency of a running call', async () => {
   await using world = await World.start()
   const queue = new FifoQueue(await world.client(), PATH)
   await Promise.all(Array.from({ length: 30 }, () => queue.put('job')))
-  const [stop, finishers] = [new AbortController(), [] as (() => void)[]]
+  const stop = new AbortController()
+  const finishers = [] as (() => void)[]
   const options = { concurrency: 4, signal: stop.signal }
   const processing = queue.process(() => new Promise<void>((resolve) => finishers.push(resolve)), options)
   await until(() => finishers.length === 4)
@@ -475,7 +493,8 @@ test('a job that is given back but cannot be renamed keeps its attempt', async (
   await using world = await World.start()
   const errors: string[] = []
   const zk = await world.client(collect(errors))
-  const [queue, stop] = [new FifoQueue(zk, PATH, { attemptsMax: 1 }), new AbortController()]
+  const queue = new FifoQueue(zk, PATH, { attemptsMax: 1 })
+  const stop = new AbortController()
   await queue.put('job')
   await zk.setAcl(`${PATH}/entries`, anybodyMay(Perm.read | Perm.delete))
   const processing = queue.process(() => Promise.reject(new GiveBackError({ delayMs: 600_000 })), { signal: stop.signal })
@@ -493,7 +512,8 @@ test.each<[string, (shutdown: AbortSignal) => unknown, boolean]>([
   ['another error', () => Promise.reject(new Error('bug')), false],
 ])('a handler that fails during a shutdown with %s keeps its attempt: $2', async (_, fail, isSpared) => {
   await using world = await World.start()
-  const [queue, stop] = [new FifoQueue(await world.client(collect([])), PATH, { attemptsMax: 1 }), new AbortController()]
+  const queue = new FifoQueue(await world.client(collect([])), PATH, { attemptsMax: 1 })
+  const stop = new AbortController()
   await queue.put('job')
   const handler = (): unknown => {
     stop.abort(new Error('deploy'))
@@ -505,7 +525,8 @@ test.each<[string, (shutdown: AbortSignal) => unknown, boolean]>([
 
 test.each([false, true])('an acknowledgement does not fail with another claim, also before a close: %s', async (closes) => {
   await using world = await World.start()
-  const [zk, other] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const other = await world.client()
   const queue = new FifoQueue(zk, PATH)
   for (const job of 'abc') await queue.put(job)
   const entries = [await queue.take(), await queue.take(), await queue.take()]
@@ -521,8 +542,10 @@ test.each([false, true])(
   'a repeated acknowledgement spares the claim of a successor, also before a close: %s',
   async (closes) => {
     await using world = await World.start()
-    const [zk, other] = [await world.client(), await world.client()]
-    const [queue, rival] = [new FifoQueue(zk, PATH), new FifoQueue(other, PATH)]
+    const zk = await world.client()
+    const other = await world.client()
+    const queue = new FifoQueue(zk, PATH)
+    const rival = new FifoQueue(other, PATH)
     for (const job of 'abc') await queue.put(job)
     const entries = [await queue.take(), await queue.take(), await queue.take()]
     const hooks = hooksOf(zk)
@@ -548,8 +571,10 @@ test.each(
   [false, true].flatMap((retryWrites) => (['loseReplyTo', 'loseRequest'] as const).map((loss) => ({ retryWrites, loss }))),
 )('acknowledgements that share a transaction survive a lost connection: %o', async ({ retryWrites, loss }) => {
   await using world = await World.start({})
-  const [zk, other] = [await world.proxied({ retryWrites }), await world.client()]
-  const [queue, rival] = [new FifoQueue(zk, PATH), new FifoQueue(other, PATH)]
+  const zk = await world.proxied({ retryWrites })
+  const other = await world.client()
+  const queue = new FifoQueue(zk, PATH)
+  const rival = new FifoQueue(other, PATH)
   for (const job of 'abc') await queue.put(job)
   const entries = [await queue.take(), await queue.take(), await queue.take()]
   const losing = world.proxy[loss](Opcode.multi)
@@ -566,10 +591,13 @@ test.each(
 
 test('each job of a batch learns that its own claim was deleted', async () => {
   await using world = await World.start()
-  const [zk, operator] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const operator = await world.client()
   const queue = new FifoQueue(zk, PATH)
   await Promise.all(Array.from({ length: 40 }, () => queue.put('job')))
-  const [stop, finish, contexts] = [new AbortController(), latch(), [] as JobContext[]]
+  const stop = new AbortController()
+  const finish = latch()
+  const contexts = [] as JobContext[]
   const processing = queue.process((_, context) => contexts.push(context) && finish.opened, {
     concurrency: 40,
     signal: stop.signal,
@@ -587,10 +615,13 @@ test('each job of a batch learns that its own claim was deleted', async () => {
 
 test('a slot has one claim at a time on the server, and goes to a job that its last handler has put', async () => {
   await using world = await World.start()
-  const [zk, observer] = [await world.client(), await world.client()]
+  const zk = await world.client()
+  const observer = await world.client()
   const queue = new PriorityQueue(zk, PATH, TEXT)
   await Promise.all(Array.from({ length: 30 }, () => queue.put('plain', { priority: 5 })))
-  const [stop, seen, counts] = [new AbortController(), [] as string[], [0]]
+  const stop = new AbortController()
+  const seen = [] as string[]
+  const counts = [0]
   await observer.addWatch(`${PATH}/taken`, 'persistent-recursive', ({ type, path }) => {
     if (path.startsWith(`${PATH}/taken/`)) counts.push((counts.at(-1) ?? 0) + (type === 'created' ? 1 : -1))
   })
@@ -640,7 +671,8 @@ test.each([
     const zk = await world.client()
     const queue = new FifoQueue(zk, `/${name}`, TEXT)
     await Promise.all([queue.put('last'), ...Array.from({ length: backlog }, () => queue.put('later', { delayMs: 3_600_000 }))])
-    const [done, events] = [latch(), new EventEmitter()]
+    const done = latch()
+    const events = new EventEmitter()
     const handler = async (): Promise<void> => {
       if (!isQuick) await nextTurn()
       done.open()
@@ -660,7 +692,8 @@ fallbackTest('a busy consumer reads a long queue ahead of its acknowledgements, 
   const zk = await world.client()
   const queue = new FifoQueue(zk, PATH, TEXT)
   await Promise.all(Array.from({ length: 150 }, () => queue.put('job')))
-  const [reads, writes] = [vi.spyOn(zk, 'exists'), vi.spyOn(hooksOf(zk), 'deleteAll')]
+  const reads = vi.spyOn(zk, 'exists')
+  const writes = vi.spyOn(hooksOf(zk), 'deleteAll')
   const stop = new AbortController()
   let count = 0
   const handler = async (): Promise<void> => {

@@ -1,28 +1,28 @@
-// Waits for a queue's entries and claims them, for `take`, `poll` and `process`. It runs the states of `taker-states.ts`.
+// Waits for a queue's jobs and claims them, for `take`, `poll` and `process`. It runs the states of `take-states.ts`.
 
 import { isZooKeeperError } from '@tskeeper/client'
 import { warn } from '@tskeeper/client/internal/warning-logger'
 import { unlessAborted } from '../../session/cancellation.ts'
 import { backOffUntilConnected, isQuotaOrMemoryError, isSessionExpiredError, untilConnected } from '../../session/retry.ts'
-import type { QueueListing } from '../backlog-cache.ts'
+import type { QueueListing } from '../fallback/backlog-cache.ts'
+import { ListingRoute } from '../fallback/listing-route.ts'
+import { NamedClaims, type TakenQueue } from '../fallback/named-claims.ts'
+import { LeaderRoute } from '../leader/leader-route.ts'
+import { WaitQueuePlace } from '../leader/member-wait-queue.ts'
 import { QuotaStandstill } from '../quota-reserve.ts'
-import type { EntryClaimer } from './entry-claimer.ts'
-import { LeaderRoute } from './leader-route.ts'
-import { ListingRoute } from './listing-route.ts'
-import { LinePlace } from './member-line.ts'
-import { NamedClaims, type TakenQueue } from './named-claims.ts'
-import type { TakenEntry } from './taken-entry.ts'
+import type { JobClaims } from './job-claims.ts'
 import {
-  type ConsumerSlots,
   isWaitingState,
   nextState,
   type Step,
   stateOnRoute,
-  type TakerState,
+  type TakeState,
   usesExtension,
-} from './taker-states.ts'
+  type WorkerSlots,
+} from './take-states.ts'
+import type { TakenEntry } from './taken-entry.ts'
 
-/** Caps the backoff, so that a consumer kept out of the wait queue by a quota or memory limit retries within a second. */
+/** Caps the backoff, so that a worker kept out of the wait queue by a quota or memory limit retries within a second. */
 const REFUSALS_COUNTED_MAX = 6
 /** A member may see jobs that the leader does not grant. Each empty claim is logged, so after this many in a row the call backs off. */
 const MISSES_MAX = 2
@@ -30,15 +30,15 @@ const MISSES_MAX = 2
 const FRESH_MS = 1_000
 
 /** The capacity of `take` and `poll`. */
-export const ONE_SLOT: ConsumerSlots = { free: 1, isolation: null }
+export const ONE_SLOT: WorkerSlots = { free: 1, isolation: null }
 
-export class EntryTaker {
+export class TakeLoop {
   readonly #queue: TakenQueue
   readonly #leader: LeaderRoute
   readonly #listing: ListingRoute
-  #last: { readonly state: TakerState; readonly atMs: number } | null = null
+  #last: { readonly state: TakeState; readonly atMs: number } | null = null
 
-  constructor(queue: TakenQueue, claimer: EntryClaimer) {
+  constructor(queue: TakenQueue, claimer: JobClaims) {
     const named = new NamedClaims(queue, claimer)
     this.#queue = queue
     this.#leader = new LeaderRoute(queue, claimer, named)
@@ -52,16 +52,16 @@ export class EntryTaker {
   }
 
   /**
-   * Claims entries. Returns none if crash isolation defers all due jobs, or if none is free and the call does not wait. Its first step
+   * Claims jobs. Returns none if crash isolation defers all due jobs, or if none is free and the call does not wait. Its first step
    * may use the listing `ahead`.
    */
   async take(
-    slots: ConsumerSlots,
+    slots: WorkerSlots,
     signal: AbortSignal,
     { waits = true, ahead = null }: { readonly waits?: boolean; readonly ahead?: Promise<QueueListing> | null } = {},
   ): Promise<readonly TakenEntry[]> {
     const { zk, path, extension, terms, directories } = this.#queue
-    using place = waits ? new LinePlace(zk, path, terms.isRankTime) : null
+    using place = waits ? new WaitQueuePlace(zk, path, terms.isRankTime) : null
     let standstill: QuotaStandstill | undefined
     let state = waits ? this.#firstState() : stateOnRoute(null, this.#hasExtension)
     for (let misses = 0, refusals = 0, listing = ahead; ; listing = null) {
@@ -82,7 +82,7 @@ export class EntryTaker {
         }
       } catch (error) {
         if (signal.aborted) directories.giveUp()
-        // A consumer without room for the nodes of its wait polls instead. One that cannot claim goes on only while others free quota.
+        // A worker without room for the nodes of its wait polls instead. One that cannot claim goes on only while others free quota.
         const isJoining = state === 'idle' || state === 'taking turns' || state === 'creating'
         if (isQuotaOrMemoryError(error) && waits && !isJoining) {
           if (await unlessAborted(signal, (standstill ??= new QuotaStandstill(zk, path)).isReached())) throw error
@@ -110,7 +110,7 @@ export class EntryTaker {
     return this.#queue.terms.fitRequest && this.#queue.extension.isUsable
   }
 
-  #firstState(): TakerState {
+  #firstState(): TakeState {
     const isFresh = this.#last !== null && this.#queue.zk.runtime.clock.monotonicMs() - this.#last.atMs < FRESH_MS
     return stateOnRoute(isFresh ? (this.#last?.state ?? null) : null, this.#hasExtension)
   }

@@ -1,10 +1,10 @@
-// The states of a call that takes entries, and what leads from one to the next.
+// The states of a call that takes jobs, and what leads from one to the next.
 //
 //   state            what it does                                              what it watches
 //   asking           asks the member which jobs are free
 //   claiming         lets the leader claim, and asks again in that round trip
-//   creating         creates the directory of entries, which a line needs
-//   waiting          nothing                                                   its place in the member's line
+//   creating         creates the directory of jobs, which a wait queue needs
+//   waiting          nothing                                                   its place in the member's wait queue
 //   naming           claims the member's choice by name, as the fallback does
 //
 //   alone            lists the queue, and claims its first jobs                the pause and the limits
@@ -19,7 +19,7 @@
 import type { CrashIsolation } from './crash-isolation.ts'
 import type { TakenEntry } from './taken-entry.ts'
 
-export type TakerState = ExtensionState | 'alone' | 'idle' | 'taking turns' | 'paused' | 'short of quota'
+export type TakeState = ExtensionState | 'alone' | 'idle' | 'taking turns' | 'paused' | 'short of quota'
 export type ExtensionState = 'asking' | 'claiming' | 'creating' | 'waiting' | 'naming'
 
 /**
@@ -28,7 +28,7 @@ export type ExtensionState = 'asking' | 'claiming' | 'creating' | 'waiting' | 'n
  *   free        jobs are free, besides any that it has claimed
  *   last        it has claimed jobs, and knows of no others
  *   none        no job may be claimed now
- *   missing     the queue has no directory of entries, and the call must wait
+ *   missing     the queue has no directory of jobs, and the call must wait
  *   deferred    crash isolation holds all due jobs back
  *   rivals      other workers claim by name, too
  *   refused     the servers have refused the leader's claims
@@ -42,15 +42,15 @@ export interface Step {
   readonly entries?: readonly TakenEntry[]
 }
 
-/** A consumer's current capacity for new jobs. */
-export interface ConsumerSlots {
+/** A worker's current capacity for new jobs. */
+export interface WorkerSlots {
   readonly free: number
   readonly isolation: CrashIsolation | null
-  /** Resolves when the consumer may claim an entry. Null if it may now. */
+  /** Resolves when the worker may claim a job. Null if it may now. */
   untilFree?(signal: AbortSignal): Promise<void> | null
 }
 
-const NEXT: Readonly<Record<TakerState, Partial<Record<Finding, TakerState>>>> = {
+const NEXT: Readonly<Record<TakeState, Partial<Record<Finding, TakeState>>>> = {
   asking: { free: 'claiming', none: 'waiting', missing: 'creating' },
   claiming: { free: 'claiming', none: 'waiting', refused: 'naming' },
   creating: {},
@@ -64,22 +64,22 @@ const NEXT: Readonly<Record<TakerState, Partial<Record<Finding, TakerState>>>> =
 }
 
 /** `hasExtension` is whether the servers can claim for this call now, or null if the connection's member has not said so yet. */
-export function nextState(state: TakerState, finding: Finding, hasExtension: boolean | null): TakerState {
+export function nextState(state: TakeState, finding: Finding, hasExtension: boolean | null): TakeState {
   return finding === 'no space' ? 'short of quota' : stateOnRoute(NEXT[state][finding] ?? null, hasExtension)
 }
 
 /** The state itself if the servers still suit it, or else the first state for these servers. */
-export function stateOnRoute(state: TakerState | null, hasExtension: boolean | null): TakerState {
+export function stateOnRoute(state: TakeState | null, hasExtension: boolean | null): TakeState {
   if (state === null || hasExtension === null || usesExtension(state) !== hasExtension)
     return hasExtension === false ? 'alone' : 'asking'
   return state
 }
 
-export function usesExtension(state: TakerState): state is ExtensionState {
+export function usesExtension(state: TakeState): state is ExtensionState {
   return state === 'asking' || state === 'claiming' || state === 'creating' || state === 'waiting' || state === 'naming'
 }
 
 /** Whether a call stays in this state until the queue changes. `poll` ends there. */
-export function isWaitingState(state: TakerState): boolean {
+export function isWaitingState(state: TakeState): boolean {
   return state === 'waiting' || state === 'idle' || state === 'paused'
 }

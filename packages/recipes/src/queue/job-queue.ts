@@ -1,4 +1,4 @@
-// The common part of the three queues. They differ in the rank of an entry, and in the time from which clients may take it.
+// The common part of the three queues. They differ in the rank of a job, and in the time from which clients may take it.
 
 import { type Acl, type DataInput, OPEN_ACL, type ZooKeeper } from '@tskeeper/client'
 import * as checks from '@tskeeper/client/internal/argument-checks'
@@ -9,25 +9,24 @@ import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { validateRecipePath } from '../nodes/directory.ts'
 import { type WaitOptions, withCancellation, withRecipeTimeout } from '../session/cancellation.ts'
 import { type Codec, encodeForWrite } from '../value/codec.ts'
-import type { QueueListing } from './backlog-cache.ts'
-import { deduplicationKeyPrefix, type EntryName, entryNamePrefix } from './entry-name.ts'
-import { type CancelOptions, cancelJobs, endDelay, type JobQueue, type JobSelector } from './inspect/cancel-jobs.ts'
-import { EntryWriter, type NewQueueEntry } from './put/entry-writer.ts'
+import type { QueueListing } from './fallback/backlog-cache.ts'
+import { type CancelOptions, cancelJobs, endDelay, type JobLocation, type JobSelector } from './inspect/cancel-jobs.ts'
+import { JobWriter, type NewJob } from './put/job-writer.ts'
 import { QueueExtension } from './queue-extension.ts'
 import { QueueLimiter } from './queue-limits.ts'
 import { QueuePause } from './queue-pause.ts'
 import { Acknowledgements } from './take/acknowledgements.ts'
-import { Consumer, type JobHandler, type ProcessOptions } from './take/consumer.ts'
-import { EntryClaimer } from './take/entry-claimer.ts'
-import { EntryTaker, ONE_SLOT } from './take/entry-taker.ts'
+import { JobClaims } from './take/job-claims.ts'
 import { QueueDirectories } from './take/queue-directories.ts'
+import { ONE_SLOT, TakeLoop } from './take/take-loop.ts'
+import type { WorkerSlots } from './take/take-states.ts'
 import type { TakenEntry } from './take/taken-entry.ts'
-import type { ConsumerSlots } from './take/taker-states.ts'
+import { type JobHandler, type ProcessOptions, Worker } from './take/worker.ts'
 import { WorkerTerms } from './take/worker-terms.ts'
 
 /** Options of a queue. */
 export interface QueueOptions<T = NoCodec> extends AccessOptions {
-  /** The maximum number of attempts per entry, after which it is moved to the dead-letter queue `failed`. No limit by default. */
+  /** The maximum number of attempts per job, after which it is moved to the dead-letter queue `failed`. No limit by default. */
   readonly attemptsMax?: number
   /** Encodes the jobs of `put`, and decodes them for `process`. `take`, `poll` and the queue `failed` still give bytes. */
   readonly codec?: Codec<T>
@@ -53,12 +52,12 @@ export type IfBytes<T, Yes, No> = [T] extends [NoCodec]
 /** Options of `put`. */
 export interface PutOptions extends WaitOptions {
   /**
-   * While an entry with this key waits or runs, `put` adds none and returns that entry's path. The key is any string of 1 to 200
-   * characters, and is visible in the entry's name. Such a `put` needs the permission `read` on `<path>/entries`.
+   * While a job with this key waits or runs, `put` adds none and returns that job's path. The key is any string of 1 to 200
+   * characters, and is visible in the job's name. Such a `put` needs the permission `read` on `<path>/entries`.
    */
   readonly deduplicationKey?: string
   /**
-   * Delays the entry by this many milliseconds, measured by the consumers' clocks. Later entries may overtake it. kazoo ignores the delay.
+   * Delays the job by this many milliseconds, measured by the workers' clocks. Later jobs may overtake it. kazoo ignores the delay.
    */
   readonly delayMs?: number
 }
@@ -77,23 +76,23 @@ export interface Placement {
   readonly dueMs: number
 }
 
-/** A directory of entries, the claims on them, and a wait queue. */
-export class EntryQueue<T = NoCodec> {
+/** A directory of jobs, the claims on them, and a wait queue. */
+export class JobQueue<T = NoCodec> {
   readonly path: string
   readonly zk: ZooKeeper
-  /** The key for sharing reads. It is equal for all queue objects that read the same entries in the same order. */
+  /** The key for sharing reads. It is equal for all queue objects that read the same jobs in the same order. */
   readonly key: string
   readonly pause: QueuePause
   readonly limits: QueueLimiter
   readonly extension: QueueExtension
-  readonly jobs: JobQueue
-  /** Whether the rank of an entry is the time from which it may be taken. */
+  readonly jobs: JobLocation
+  /** Whether the rank of a job is the time from which it may be taken. */
   readonly isRankTime: boolean
   readonly #attemptsMax: number
   readonly #acl: readonly Acl[]
   readonly #codec: Codec<T> | undefined
-  readonly #claimer: EntryClaimer
-  readonly #taker: EntryTaker
+  readonly #claimer: JobClaims
+  readonly #taker: TakeLoop
 
   constructor(zk: ZooKeeper, path: string, options: QueueOptions<T>, isRankTime = false) {
     this.path = validateRecipePath(path)
@@ -115,8 +114,8 @@ export class EntryQueue<T = NoCodec> {
       acknowledgements: new Acknowledgements(zk),
     }
     const directories = new QueueDirectories(zk, path, this.#acl)
-    this.#claimer = new EntryClaimer(zk, source)
-    this.#taker = new EntryTaker(
+    this.#claimer = new JobClaims(zk, source)
+    this.#taker = new TakeLoop(
       { ...source, zk, extension: this.extension, pause: this.pause, limits: this.limits, directories },
       this.#claimer,
     )
@@ -128,19 +127,19 @@ export class EntryQueue<T = NoCodec> {
   }
 
   /** Checks and encodes a job, whose type depends on the codec. `call` names the method in errors. */
-  entryOf(call: string, job: unknown, { rank, dueMs }: Placement, key: string | undefined): NewQueueEntry {
+  entryOf(call: string, job: unknown, { rank, dueMs }: Placement, key: string | undefined): NewJob {
     const { clock, random } = this.zk.runtime
     const encoded = this.#codec === undefined ? job : encodeForWrite(this.#codec, job as T)
     const [data] = checks.checkArguments(call, { data: copiedDataRule }, [encoded as DataInput])
-    const keyPrefix = key === undefined ? null : deduplicationKeyPrefix(key)
-    const prefix = `_c_${makeTimeUuid(random, dueMs || clock.nowMs())}-${keyPrefix ?? ''}${entryNamePrefix(rank)}`
-    return { prefix, dueMs, key: keyPrefix, data, acl: this.#acl }
+    const keyText = key === undefined ? null : layouts.keyPrefix(key)
+    const prefix = `_c_${makeTimeUuid(random, dueMs || clock.nowMs())}-${keyText ?? ''}${layouts.entryPrefix(rank)}`
+    return { prefix, dueMs, key: keyText, data, acl: this.#acl }
   }
 
   async put(call: string, job: unknown, placement: Placement, options: PutOptions | undefined): Promise<string | null> {
     const entry = this.entryOf(call, job, placement, options?.deduplicationKey)
     return await withRecipeTimeout(this.zk, `putting into ${this.path}`, options, (signal) =>
-      EntryWriter.of(this.zk, this.path).add(entry, signal),
+      JobWriter.of(this.zk, this.path).add(entry, signal),
     )
   }
 
@@ -160,24 +159,24 @@ export class EntryQueue<T = NoCodec> {
     return (this.#codec === undefined ? data : this.#codec.decode(data)) as Job<T, Uint8Array>
   }
 
-  /** Runs a handler for each entry: see `Consumer`. */
+  /** Runs a handler for each job: see `Worker`. */
   async process(handler: JobHandler<Job<T, Uint8Array>>, options: ProcessOptions = {}): Promise<void> {
     const source = {
       path: this.path,
       acl: this.#acl,
       attemptsMax: this.#attemptsMax,
       list: (signal: AbortSignal) => this.#taker.listAhead(signal),
-      take: (slots: ConsumerSlots, signal: AbortSignal, ahead: Promise<QueueListing> | null) =>
+      take: (slots: WorkerSlots, signal: AbortSignal, ahead: Promise<QueueListing> | null) =>
         this.#taker.take(slots, signal, { ahead }),
       giveBack: (entry: TakenEntry) => this.#claimer.giveBack(entry),
       passOver: this.#claimer.skip.bind(this.#claimer),
       untilMaximumIsSet: (signal: AbortSignal) => this.limits.untilMaximumIsSet(signal),
       decode: (data: Uint8Array) => this.decode(data),
     }
-    await new Consumer(this.zk, source, handler, options).run()
+    await new Worker(this.zk, source, handler, options).run()
   }
 
-  /** The first entry that may be taken; null if there is none. */
+  /** The first job that may be taken; null if there is none. */
   async poll(options: WaitOptions | undefined): Promise<TakenEntry | null> {
     const what = `asking ${this.path} for an entry`
     const [entry] = await withRecipeTimeout(this.zk, what, options, (signal) =>
@@ -192,19 +191,19 @@ export class EntryQueue<T = NoCodec> {
     return entry as TakenEntry
   }
 
-  /** Takes one particular entry. Returns null if another client has it, or it is gone. */
-  async takeNamed(name: EntryName, signal: AbortSignal): Promise<TakenEntry | null> {
+  /** Takes one particular job. Returns null if another client has it, or it is gone. */
+  async takeNamed(name: layouts.JobName, signal: AbortSignal): Promise<TakenEntry | null> {
     return (await this.#claimer.claimAll([name], signal)).entries[0] ?? null
   }
 
-  /** How many entries there are, including those that a client works on. */
+  /** How many jobs there are, including those that a client works on. */
   size(options: WaitOptions | undefined): Promise<number> {
     const what = `counting the entries of ${this.path}`
     return withRecipeTimeout(this.zk, what, options, (signal) => this.extension.ask({ kind: 'size' }, signal))
   }
 
-  /** The time from which consumers may take an entry. */
-  dueMs(entry: EntryName): number {
+  /** The time from which workers may take a job. */
+  dueMs(entry: layouts.JobName): number {
     return layouts.dueMs(entry, this.isRankTime)
   }
 }
