@@ -189,7 +189,7 @@ groups:
           summary: 'The data of {{ $labels.instance }} and its leader differ. Either may be damaged: run tskeeper doctor'
           runbook_url: docs/operating/runbook.md#tskeeperdatadiffer
 
-  # Servers do not export these metrics. A program does, with the code in docs/using/recipes.md#list-and-monitor-jobs.
+  # Servers do not export these metrics. A program does, with the code in docs/using/queues.md#list-and-monitor-jobs.
   - name: tskeeper-queues
     rules:
       - alert: TskeeperQueueStuck

@@ -19,6 +19,7 @@ export interface Program {
   readonly slots?: number
 }
 
+/** The page as the previous release has it. Its locks, queues and schedules have since moved to guides of their own. */
 const RECIPES = 'docs/using/recipes.md'
 const DAY_MS = 86_400_000
 

@@ -127,7 +127,12 @@ test('every TypeScript block of the manual compiles in a strict project', async 
   }
 }, 120_000)
 
-/** Runs an example as a module, with the server in place of `localhost:2181`. Returns the lines that it prints. */
+/** Makes an example use the workspace's packages, and the server in place of `localhost:2181`. */
+function adapt(code: string, connectString: string): string {
+  return code.replaceAll("from 'tskeeper/", "from '@tskeeper/").replaceAll('localhost:2181', connectString)
+}
+
+/** Runs an example as a module. Returns the lines that it prints. */
 async function printedBy(code: string, connectString: string, onLine?: () => unknown): Promise<string[]> {
   const directory = makeDirectory()
   const lines: string[] = []
@@ -137,8 +142,7 @@ async function printedBy(code: string, connectString: string, onLine?: () => unk
   })
   try {
     const file = join(directory, 'example.ts')
-    const adapted = code.replaceAll("from 'tskeeper/", "from '@tskeeper/").replaceAll('localhost:2181', connectString)
-    writeFileSync(file, `${adapted}\nexport {}\n`)
+    writeFileSync(file, `${adapt(code, connectString)}\nexport {}\n`)
     await import(file)
     return lines
   } finally {
@@ -155,6 +159,29 @@ test("the guide's program prints the same when it runs a second time", async () 
   expect(await printedBy(program, server.connectString)).toEqual(lines)
 })
 
+/** The guides that begin with a whole program, and the first line that it prints. */
+const FIRST_PROGRAMS: Readonly<Record<string, RegExp>> = {
+  'locks.md': /^I hold the lock, with token \d+$/,
+  'queues.md': /^mail to ann@example\.com, attempt 1$/,
+}
+
+test.for(Object.entries(FIRST_PROGRAMS))('the first program of %s runs as copied, and ends cleanly', async ([page, expected]) => {
+  await using server = await startServer()
+  const directory = makeDirectory()
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }))
+  const [code = ''] = modulesOf(`docs/using/${page}`)
+  const file = join(directory, 'main.mts')
+  writeFileSync(file, adapt(code, server.connectString))
+
+  // A process of its own has none of the names that the other tests provide.
+  const program = run(process.execPath, ['--conditions=@tskeeper/source', file])
+  onTestFinished(() => void program.child.kill('SIGKILL'))
+  if (code.includes('SIGINT')) program.child.stdout?.once('data', () => program.child.kill('SIGINT'))
+  const { stdout, stderr } = await program
+  expect(stdout.split('\n')[0]).toMatch(expected)
+  expect(stderr).toBe('')
+})
+
 /** Examples that need a KDC or a package that the repository lacks, and test files, which the release suite runs. */
 const ONLY_COMPILED = /from '(?:@tskeeper\/kerberos|croner|vitest)'/
 
@@ -162,14 +189,12 @@ test.for<[string, unknown[]]>([
   ['client.md', ['hello', '{"workers":6}']],
   [
     'recipes.md',
+    [expect.stringMatching(/^I hold the lock, with token \d+$/), 'job', 'shard', 'shard', 'shard', '8', 'call 10.0.0.7:8080'],
+  ],
+  ['locks.md', ['report']],
+  [
+    'queues.md',
     [
-      expect.stringMatching(/^I hold the lock, with token \d+$/),
-      'report',
-      'job',
-      'shard',
-      'shard',
-      'shard',
-      'mail to ann@example.com',
       'convert report.pdf',
       '1',
       'waiting',
@@ -187,8 +212,6 @@ test.for<[string, unknown[]]>([
       'true',
       'api',
       'step',
-      '8',
-      'call 10.0.0.7:8080',
     ],
   ],
   ['testing.md', ['paid']],
@@ -218,7 +241,6 @@ test.for<[string, unknown[]]>([
     },
     computeStep: async () => did('step'),
     consume: () => (++shards < 3 ? console.log('shard') : did('shard')),
-    sendMail: (to: string) => did(`mail to ${to}`),
     call: (address: string, port: number) => did(`call ${address}:${port}`),
   }
   for (const [name, value] of Object.entries(given)) vi.stubGlobal(name, value)
@@ -227,13 +249,14 @@ test.for<[string, unknown[]]>([
   for (const path of ['/uploads', '/calls']) await new recipes.FifoQueue(zk, path).put('report.pdf')
   await zk.create('/converted', '')
   const lines: string[] = []
-  for (const code of modulesOf(`docs/using/${page}`).filter((each) => !ONLY_COMPILED.test(each))) {
+  const blocks = modulesOf(`docs/using/${page}`).slice(page in FIRST_PROGRAMS ? 1 : 0)
+  for (const code of blocks.filter((each) => !ONLY_COMPILED.test(each))) {
     stop = new AbortController()
     vi.stubGlobal('shutdown', stop.signal)
     lines.push(...(await printedBy(code, server.connectString, () => code.includes('for await') && stop.abort())))
   }
   expect(lines).toEqual(expected)
-  if (page === 'recipes.md') expect(await new recipes.FifoQueue(zk, '/scans').size()).toBe(1)
+  if (page === 'queues.md') expect(await new recipes.FifoQueue(zk, '/scans').size()).toBe(1)
 })
 
 test("the README's pipeline passes a job through both stages", async () => {
@@ -248,6 +271,20 @@ test("the README's pipeline passes a job through both stages", async () => {
   expect(await printedBy(program, server.connectString, () => stop.abort())).toEqual(['indexed the text of report.pdf'])
 })
 
+test.for([
+  ['a number of seconds', '3600', 3_600_000],
+  ['a date', 'Sun, 01 Mar 2026 13:00:00 GMT', 3_600_000],
+  ['a past date', 'Sun, 01 Mar 2026 11:00:00 GMT', 10_000],
+  ['no time', 'soon', 10_000],
+] as const)('the recipe for a 429 understands a Retry-After that is %s', async ([, header, expectedMs]) => {
+  const recipe = modulesOf('docs/using/queues.md').find((code) => code.includes('429')) ?? ''
+  const [declaration] = /^function retryAfterMs[\s\S]*?^}/m.exec(recipe) ?? []
+  vi.setSystemTime('2026-03-01T12:00:00Z')
+  onTestFinished(() => void vi.useRealTimers())
+  const response = `new Response(null, { headers: { 'retry-after': '${header}' } })`
+  expect(await printedBy(`${declaration}\nconsole.log(retryAfterMs(${response}))`, '')).toEqual([`${expectedMs}`])
+})
+
 test("the recipe for a 429 pauses the queue and keeps the job's attempt, with a worker's least privilege", async () => {
   await using server = await startServer({ properties: { 'acl.inherit': '/' } })
   await using operator = await logIn(server, 'operator')
@@ -260,7 +297,7 @@ test("the recipe for a 429 pauses the queue and keeps the job's attempt, with a 
   const callApi = vi.fn(() => new Response(null, { status: 429, headers: { 'retry-after': '3600' } }))
   for (const [name, value] of Object.entries({ ...recipes, zk, callApi, shutdown: stop.signal })) vi.stubGlobal(name, value)
   onTestFinished(() => void vi.unstubAllGlobals())
-  const recipe = modulesOf('docs/using/recipes.md').find((code) => code.includes('429')) ?? ''
+  const recipe = modulesOf('docs/using/queues.md').find((code) => code.includes('429')) ?? ''
   const isGivenBack = until(async () => (await calls.jobCounts()).delayed === 1).finally(() => stop.abort())
   await Promise.all([printedBy(recipe, server.connectString), isGivenBack])
   expect([callApi.mock.calls.length, await calls.isPaused(), await calls.poll()]).toEqual([1, true, null])

@@ -44,8 +44,8 @@ test.runIf(process.platform === 'linux')(
     const page = readFileSync(new URL('../../../docs/operating/monitoring.md', import.meta.url), 'utf8')
     const documented = (name: string): boolean => page.includes(`| \`${name}\` |`)
     // A program exports those of queues, with the manual's code.
-    const recipes = readFileSync(new URL('../../../docs/using/recipes.md', import.meta.url), 'utf8')
-    for (const [, name = ''] of recipes.matchAll(/`(queue_\w+)\{/g)) known.add(name)
+    const guide = readFileSync(new URL('../../../docs/using/queues.md', import.meta.url), 'utf8')
+    for (const [, name = ''] of guide.matchAll(/`(queue_\w+)\{/g)) known.add(name)
     const expressions = [
       ...readAlerts().map(({ expr }) => expr),
       ...readPanels().flatMap(({ targets }) => targets.map(({ expr }) => expr)),
