@@ -5,6 +5,7 @@ import { decodeText, isZooKeeperError, retries, type Stat, type ZooKeeper } from
 import { loggerOf } from '@tskeeper/client/internal/warning-logger'
 import * as layouts from '@tskeeper/protocol/layouts'
 import { childPath, listDirectory, readNode } from '../nodes/directory.ts'
+import { QueuePaths } from './queue-paths.ts'
 
 /** The last failure of a job. */
 export interface Failure {
@@ -44,19 +45,18 @@ export async function maybeSweepFailureReasons(zk: ZooKeeper, failedPath: string
 /** Deletes the reasons whose jobs are gone, which kazoo leaves behind, if the reasons outnumber the jobs. Never rejects. */
 export async function sweepFailureReasons(zk: ZooKeeper, failedPath: string): Promise<void> {
   try {
-    const count = async (name: string): Promise<number> => (await zk.exists(`${failedPath}/${name}`))?.numChildren ?? 0
-    const [reasonCount, entryCount] = await Promise.all([count('reasons'), count(layouts.ENTRIES_DIRECTORY)])
+    const paths = new QueuePaths(failedPath)
+    const count = async (path: string): Promise<number> => (await zk.exists(path))?.numChildren ?? 0
+    const [reasonCount, entryCount] = await Promise.all([count(paths.reasons), count(paths.entries)])
     if (reasonCount <= (entryCount > SWEPT_JOBS_MAX ? 2 * entryCount : entryCount)) return
     // A reason is created together with its job. So the jobs must be listed second.
-    const reasons = await listDirectory(zk, `${failedPath}/reasons`, null)
-    const entries = (await listDirectory(zk, `${failedPath}/${layouts.ENTRIES_DIRECTORY}`, null)).flatMap(
-      (name) => layouts.parseJobName(name) ?? [],
-    )
+    const reasons = await listDirectory(zk, paths.reasons, null)
+    const entries = (await listDirectory(zk, paths.entries, null)).flatMap((name) => layouts.parseJobName(name) ?? [])
     const needed = new Set(entries.map(layouts.nameBeforeFailure))
     await Promise.all(
       reasons
         .filter((name) => !needed.has(name))
-        .map((name) => zk.delete(childPath(`${failedPath}/reasons`, name), { retry: retries.none })),
+        .map((name) => zk.delete(childPath(paths.reasons, name), { retry: retries.none })),
     )
   } catch (error) {
     loggerOf(zk).debug('could not delete the reasons of finished entries', { path: failedPath, error })

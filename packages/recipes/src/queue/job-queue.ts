@@ -10,14 +10,18 @@ import { validateRecipePath } from '../nodes/directory.ts'
 import { type WaitOptions, withCancellation, withRecipeTimeout } from '../session/cancellation.ts'
 import { type Codec, encodeForWrite } from '../value/codec.ts'
 import type { QueueListing } from './fallback/backlog-cache.ts'
+import { ClaimTransactions } from './fallback/claim-transactions.ts'
 import { type CancelOptions, cancelJobs, endDelay, type JobLocation, type JobSelector } from './inspect/cancel-jobs.ts'
 import { JobWriter, type NewJob } from './put/job-writer.ts'
 import { QueueExtension } from './queue-extension.ts'
+import { QueueHome } from './queue-home.ts'
 import { QueueLimiter } from './queue-limits.ts'
+import type { QueuePaths } from './queue-paths.ts'
 import { QueuePause } from './queue-pause.ts'
 import { Acknowledgements } from './take/acknowledgements.ts'
 import { JobClaims } from './take/job-claims.ts'
 import { QueueDirectories } from './take/queue-directories.ts'
+import type { SourceQueue } from './take/source-queue.ts'
 import { ONE_SLOT, TakeLoop } from './take/take-loop.ts'
 import type { WorkerSlots } from './take/take-states.ts'
 import type { TakenEntry } from './take/taken-entry.ts'
@@ -80,6 +84,8 @@ export interface Placement {
 export class JobQueue<T = NoCodec> {
   readonly path: string
   readonly zk: ZooKeeper
+  readonly home: QueueHome
+  readonly paths: QueuePaths
   /** The key for sharing reads. It is equal for all queue objects that read the same jobs in the same order. */
   readonly key: string
   readonly pause: QueuePause
@@ -91,39 +97,43 @@ export class JobQueue<T = NoCodec> {
   readonly #attemptsMax: number
   readonly #acl: readonly Acl[]
   readonly #codec: Codec<T> | undefined
-  readonly #claimer: JobClaims
-  readonly #taker: TakeLoop
+  readonly #claims: JobClaims
+  readonly #transactions: ClaimTransactions
+  readonly #loop: TakeLoop
 
   constructor(zk: ZooKeeper, path: string, options: QueueOptions<T>, isRankTime = false) {
     this.path = validateRecipePath(path)
     this.zk = zk
     this.key = `${isRankTime} ${path}`
     this.isRankTime = isRankTime
-    this.extension = new QueueExtension(zk, path)
+    this.home = new QueueHome(zk, path)
+    this.paths = this.home.paths
+    this.extension = new QueueExtension(this.home)
     this.#attemptsMax = options.attemptsMax ?? Number.POSITIVE_INFINITY
     this.#acl = aclFromOptions(options)
-    this.jobs = { zk, path: this.path, acl: this.#acl, extension: this.extension, hasClaimsDirectory: true }
+    this.jobs = { zk, path, paths: this.paths, acl: this.#acl, extension: this.extension, hasClaimsDirectory: true }
     this.#codec = options.codec
-    this.pause = new QueuePause(zk, path, this.#acl)
-    this.limits = new QueueLimiter(zk, path, this.#acl)
-    const source = {
-      path,
+    this.pause = new QueuePause(this.home, this.#acl)
+    this.limits = new QueueLimiter(this.home, this.#acl)
+    const source: SourceQueue = {
+      home: this.home,
       acl: this.#acl,
       attemptsMax: this.#attemptsMax,
+      extension: this.extension,
+      pause: this.pause,
+      limits: this.limits,
       terms: new WorkerTerms(zk, isRankTime),
       acknowledgements: new Acknowledgements(zk),
+      directories: new QueueDirectories(this.home, this.#acl),
     }
-    const directories = new QueueDirectories(zk, path, this.#acl)
-    this.#claimer = new JobClaims(zk, source)
-    this.#taker = new TakeLoop(
-      { ...source, zk, extension: this.extension, pause: this.pause, limits: this.limits, directories },
-      this.#claimer,
-    )
+    this.#claims = new JobClaims(source)
+    this.#transactions = new ClaimTransactions(source, this.#claims)
+    this.#loop = new TakeLoop(source, this.#claims, this.#transactions)
   }
 
   /** The constructor arguments for the dead-letter queue `<path>/failed`. */
   get failed(): [zk: ZooKeeper, path: string, options: AccessOptions] {
-    return [this.zk, `${this.path}/${layouts.DEAD_LETTER_DIRECTORY}`, this.#acl === OPEN_ACL ? {} : { acl: this.#acl }]
+    return [this.zk, this.paths.failed.queue, this.#acl === OPEN_ACL ? {} : { acl: this.#acl }]
   }
 
   /** Checks and encodes a job, whose type depends on the codec. `call` names the method in errors. */
@@ -163,13 +173,12 @@ export class JobQueue<T = NoCodec> {
   async process(handler: JobHandler<Job<T, Uint8Array>>, options: ProcessOptions = {}): Promise<void> {
     const source = {
       path: this.path,
-      acl: this.#acl,
       attemptsMax: this.#attemptsMax,
-      list: (signal: AbortSignal) => this.#taker.listAhead(signal),
+      list: (signal: AbortSignal) => this.#loop.listAhead(signal),
       take: (slots: WorkerSlots, signal: AbortSignal, ahead: Promise<QueueListing> | null) =>
-        this.#taker.take(slots, signal, { ahead }),
-      giveBack: (entry: TakenEntry) => this.#claimer.giveBack(entry),
-      passOver: this.#claimer.skip.bind(this.#claimer),
+        this.#loop.take(slots, signal, ahead),
+      giveBack: (entry: TakenEntry) => this.#claims.giveBack(entry),
+      passOver: this.#claims.skip.bind(this.#claims),
       untilMaximumIsSet: (signal: AbortSignal) => this.limits.untilMaximumIsSet(signal),
       decode: (data: Uint8Array) => this.decode(data),
     }
@@ -177,23 +186,19 @@ export class JobQueue<T = NoCodec> {
   }
 
   /** The first job that may be taken; null if there is none. */
-  async poll(options: WaitOptions | undefined): Promise<TakenEntry | null> {
-    const what = `asking ${this.path} for an entry`
-    const [entry] = await withRecipeTimeout(this.zk, what, options, (signal) =>
-      this.#taker.take(ONE_SLOT, signal, { waits: false }),
-    )
-    return entry ?? null
+  poll(options: WaitOptions | undefined): Promise<TakenEntry | null> {
+    return withRecipeTimeout(this.zk, `asking ${this.path} for an entry`, options, (signal) => this.#loop.poll(signal))
   }
 
   async take(options: WaitOptions | undefined): Promise<TakenEntry> {
     const what = `waiting for an entry of ${this.path}`
-    const [entry] = await withCancellation(this.zk, what, options, (signal) => this.#taker.take(ONE_SLOT, signal))
+    const [entry] = await withCancellation(this.zk, what, options, (signal) => this.#loop.take(ONE_SLOT, signal))
     return entry as TakenEntry
   }
 
   /** Takes one particular job. Returns null if another client has it, or it is gone. */
   async takeNamed(name: layouts.JobName, signal: AbortSignal): Promise<TakenEntry | null> {
-    return (await this.#claimer.claimAll([name], signal)).entries[0] ?? null
+    return (await this.#transactions.claim([name], signal)).jobs[0] ?? null
   }
 
   /** How many jobs there are, including those that a client works on. */

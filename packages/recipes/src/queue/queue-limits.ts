@@ -36,6 +36,7 @@ import { backOffUntilConnected, isSessionExpiredError, isTransientError, retryAc
 import { watchChildren } from '../session/shared-watch.ts'
 import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
 import { refuseParentOfQueues } from './parent-of-queues.ts'
+import type { QueueHome } from './queue-home.ts'
 import { missingQueueError, type SettingWatch, settingAcl, watchSetting } from './queue-setting.ts'
 import { withFreedQuota } from './quota-reserve.ts'
 
@@ -78,6 +79,7 @@ const ONCE = { retry: retries.none }
 
 export class QueueLimiter {
   readonly #zk: ZooKeeper
+  readonly #home: QueueHome
   readonly #queue: string
   readonly #limits: string
   readonly #admissions: string
@@ -86,12 +88,13 @@ export class QueueLimiter {
   /** Whether the limits were valid, or missing, when this object last learnt of them. */
   #wereValid = true
 
-  constructor(zk: ZooKeeper, queue: string, acl: readonly Acl[]) {
-    this.#zk = zk
-    this.#queue = queue
-    this.#limits = `${queue}/${layouts.LIMITS_NODE}`
-    this.#admissions = `${queue}/${layouts.ADMISSIONS_NODE}`
-    this.#claims = `${queue}/${layouts.CLAIMS_DIRECTORY}`
+  constructor(home: QueueHome, acl: readonly Acl[]) {
+    this.#zk = home.zk
+    this.#home = home
+    this.#queue = home.paths.queue
+    this.#limits = home.paths.limits
+    this.#admissions = home.paths.admissions
+    this.#claims = home.paths.claims
     this.#acl = acl
   }
 
@@ -116,7 +119,8 @@ export class QueueLimiter {
    * called whenever the request that counts the running jobs has been sent, so that the caller can add reads to its round trip.
    */
   async admit(signal: AbortSignal, clock: ServerClock | null, onCounting?: () => void): Promise<Admission | null> {
-    for (let failures = 0; ;) {
+    let failures = 0
+    for (;;) {
       const { value, ended } = this.#watch()
       const limits = await unlessAborted(signal, value)
       if (limits === null) return null
@@ -161,7 +165,7 @@ export class QueueLimiter {
 
   #watch(): SettingWatch<StoredLimits> {
     const read = async (): Promise<StoredLimits> => limitsIn(await readNode(this.#zk, this.#limits, null))
-    return watchSetting(this.#zk, this.#limits, read, (cause) => {
+    return watchSetting(this.#home, this.#limits, read, (cause) => {
       const message = `this client may not read ${this.#limits}, so it cannot obey the limits: give it the permission read (NO_AUTH)`
       throw new ZooKeeperError('NO_AUTH', message, { path: this.#limits, cause })
     })
@@ -186,7 +190,8 @@ export class QueueLimiter {
     const [found, claims] = await reading
     if (found === null) return await this.#createAdmissions(signal)
     const claimCount = claims?.numChildren ?? 0
-    for (let node: NodeValue = found, hasRewritten = false; ; hasRewritten = true) {
+    let node: NodeValue = found
+    for (;;) {
       const { data, stat } = node
       const log = { data, mtimeMs: stat.mtime }
       const { count, waitMs, recent } = queues.roomOf({ isPaused: false, limits, claimCount, log, nowMs: stat.mtime })
@@ -194,6 +199,7 @@ export class QueueLimiter {
         const written = queues.encodeRateLog(recent, rate === null ? 0 : newCount)
         return { type: 'set', path: this.#admissions, data: written, version: stat.version }
       }
+      const hasRewritten = node !== found
       if (count > 0 || hasRewritten) return { count, fence, waitMs, changed: ended }
       if (!Number.isFinite(waitMs)) {
         const watched = await watchChildren(zk, this.#claims, signal)
@@ -244,7 +250,10 @@ export class QueueLimiter {
     const zk = this.#zk
     const acl = await settingAcl(zk, this.#queue, this.#acl, signal)
     if (change.runningMax || change.rate) await this.#checkConsumersMayWrite(acl, signal)
-    for (let lost: { write: LostWrite; mzxid: bigint | undefined } | null = null, mayWrite = true; ;) {
+    /** The write whose reply was lost, and the limits that it was meant to replace. */
+    let lost: { write: LostWrite; mzxid: bigint | undefined } | null = null
+    let mayWrite = true
+    for (;;) {
       const [, node, hasAdmissions] = await retryAcrossSessions(zk, signal, () =>
         Promise.all([zk.sync(this.#limits), zk.getOrNull(this.#limits), this.#hasAdmissions()]),
       )

@@ -2,32 +2,33 @@
 
 import { type Acl, isZooKeeperError, READ_ACL, type ZooKeeper } from '@tskeeper/client'
 import { warn } from '@tskeeper/client/internal/warning-logger'
-import * as layouts from '@tskeeper/protocol/layouts'
 import { writeUnlessNodeReplaced } from '../nodes/guarded-write.ts'
 import { createAtMostOnce } from '../nodes/lost-write.ts'
 import { createPersistentAtMostOnce } from '../nodes/persistent.ts'
-import { unlessAborted } from '../session/cancellation.ts'
+import { settlesWithin, unlessAborted } from '../session/cancellation.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
-import { settlesWithin } from './fallback/client-wait-queue.ts'
 import { refuseParentOfQueues } from './parent-of-queues.ts'
+import type { QueueHome } from './queue-home.ts'
 import { missingQueueError, type SettingWatch, settingAcl, watchSetting } from './queue-setting.ts'
 import { withFreedQuota } from './quota-reserve.ts'
 import { TimedPause } from './timed-pause.ts'
 
 export class QueuePause {
   readonly #zk: ZooKeeper
+  readonly #home: QueueHome
   readonly #queue: string
   readonly #path: string
   readonly #acl: readonly Acl[]
   readonly #timed: TimedPause
 
-  constructor(zk: ZooKeeper, queue: string, acl: readonly Acl[]) {
-    this.#zk = zk
-    this.#queue = queue
-    this.#path = `${queue}/${layouts.PAUSE_NODE}`
+  constructor(home: QueueHome, acl: readonly Acl[]) {
+    this.#zk = home.zk
+    this.#home = home
+    this.#queue = home.paths.queue
+    this.#path = home.paths.pause
     this.#acl = acl
-    this.#timed = new TimedPause(zk, queue, acl)
+    this.#timed = new TimedPause(home, acl)
   }
 
   async begin(durationMs: number | null, signal: AbortSignal): Promise<void> {
@@ -88,7 +89,7 @@ export class QueuePause {
       )
       return true
     }
-    return watchSetting(this.#zk, this.#path, () => true, ifUnreadable)
+    return watchSetting(this.#home, this.#path, () => true, ifUnreadable)
   }
 
   async #create(changes: WriteOutcomeTracker, signal: AbortSignal): Promise<void> {

@@ -5,7 +5,7 @@
 
 import { type Acl, isZooKeeperError, OPEN_ACL, type Stat, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
-import { rootClientOf } from '../nodes/directory.ts'
+import { nodeNameOf } from '../nodes/directory.ts'
 import { hasHiddenPasswords, nearestAcl } from '../nodes/existing-acl.ts'
 import { recheckIntervalMs, sleepWhileOpen } from '../session/background-loop.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
@@ -18,8 +18,11 @@ export interface SettingWatch<T> {
   readonly ended: Promise<void>
 }
 
-/** By client and by path on the server, because a program may create a queue object for each call. */
-const watchesOfClient = new WeakMap<ZooKeeper, Map<string, SettingWatch<unknown>>>()
+/** The parts of a `QueueHome` that the watches need. */
+interface WatchedQueue {
+  readonly zk: ZooKeeper
+  readonly shared: { readonly settings: Map<string, SettingWatch<unknown>> }
+}
 
 /**
  * Returns the client's watch, or sets one. A watch ends with its event or its session, and at the latest after `recheckIntervalMs`. That
@@ -28,17 +31,19 @@ const watchesOfClient = new WeakMap<ZooKeeper, Map<string, SettingWatch<unknown>
  * `read` gives the value of an existing node, and `ifUnreadable` that of a node whose ACL hides it.
  */
 export function watchSetting<T>(
-  zk: ZooKeeper,
+  { zk, shared }: WatchedQueue,
   path: string,
   read: (stat: Stat) => T | Promise<T>,
   ifUnreadable: (error: ZooKeeperError) => T,
 ): SettingWatch<T> {
-  const watches = watchesOfClient.get(rootClientOf(zk)) ?? new Map<string, SettingWatch<unknown>>()
-  const key = zk.chroot + path
+  const watches = shared.settings
+  const key = nodeNameOf(path)
   const known = watches.get(key)
   if (known !== undefined) return known as SettingWatch<T>
   const fired = new AbortController()
-  const forget = (): void => void (watches.get(key) === made && watches.delete(key))
+  const forget = (): void => {
+    if (watches.get(key) === made) watches.delete(key)
+  }
   const watch = (): void => {
     forget()
     fired.abort()
@@ -55,7 +60,7 @@ export function watchSetting<T>(
     if (!fired.signal.aborted) hooksOf(zk).forgetWatch(path, watch)
   }
   const made: SettingWatch<T> = { value, ended: value.then(expire, forget) }
-  watchesOfClient.set(rootClientOf(zk), watches.set(key, made))
+  watches.set(key, made)
   return made
 }
 

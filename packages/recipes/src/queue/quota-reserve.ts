@@ -8,11 +8,12 @@
 
 import { type Acl, isZooKeeperError, makeUuid, Perm, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
-import * as layouts from '@tskeeper/protocol/layouts'
-import { childPath, createInDirectory, isContainer, listDirectory, parentPathOf, rootClientOf } from '../nodes/directory.ts'
+import { childPath, createInDirectory, isContainer, listDirectory, parentPathOf } from '../nodes/directory.ts'
 import { deleteGuaranteed } from '../nodes/protected-create.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { backOffUntilConnected, isQuotaOrMemoryError, retryAcrossSessions } from '../session/retry.ts'
+import { ClientState, QueueHome } from './queue-home.ts'
+import { QueuePaths } from './queue-paths.ts'
 
 /** The number of nodes that producers leave free: one each for the claims directory, a claim, and the copy of a moved job. */
 const RESERVE = 3
@@ -34,11 +35,9 @@ const IMPATIENT_FROM = 3
 /** `take` rejects after this many consecutive quota or memory errors during which no other worker had claimed a job. */
 const STANDSTILLS_MAX = 3
 
-const enforcesQuotas = new WeakMap<ZooKeeper, boolean>()
-
 /** How many more nodes the hard count quota allows below a path. Null if the quota cannot be read. */
 export async function remainingNodeQuota(zk: ZooKeeper, path: string): Promise<number | null> {
-  return enforcesQuotas.get(rootClientOf(zk)) === false
+  return ClientState.of(zk).support.enforcesQuotas === false
     ? Number.POSITIVE_INFINITY
     : await hooksOf(zk)
         .quotaRoom(path)
@@ -78,32 +77,21 @@ function withQuotaAdvice(cause: unknown, path: string, action: string, alternati
  * The error for a `put` that would use the reserve, or null. An empty queue reserves just one node, for a claim, so that tiny quotas work.
  */
 export async function quotaErrorForPut(zk: ZooKeeper, queue: string, capacity: number, acl: readonly Acl[]): Promise<unknown> {
+  const paths = new QueuePaths(queue)
   // Ignore errors, because a `put` must work without permission to read these nodes.
-  const stats = await Promise.all(
-    [`/${layouts.ENTRIES_DIRECTORY}`, `/${layouts.RECEIPTS_DIRECTORY}`, ''].map((name) =>
-      zk.exists(queue + name).catch(() => undefined),
-    ),
-  )
-  const needed = 1 + stats.filter((stat) => stat === null).length
-  const isEmpty = stats[0] === null || stats[0]?.numChildren === 0
-  if (capacity - needed >= (isEmpty ? 1 : RESERVE) || !(await isEnforced(zk, `${queue}/${layouts.RECEIPTS_DIRECTORY}`, acl)))
-    return null
-  if (
-    isEmpty &&
-    capacity -
-      needed +
-      (await deleteEmpty(zk, [`${queue}/${layouts.WAITING_DIRECTORY}`, `${queue}/${layouts.CLAIMS_DIRECTORY}`])) >=
-      1
-  )
-    return null
+  const stats = await Promise.all([paths.entries, paths.receipts, queue].map((path) => zk.exists(path).catch(() => undefined)))
+  const [entries, receipts, root] = stats
+  const neededCount = 1 + stats.filter((stat) => stat === null).length
+  const leftCount = capacity - neededCount
+  const isEmpty = entries === null || entries?.numChildren === 0
+  if (leftCount >= (isEmpty ? 1 : RESERVE)) return null
+  if (!(await isEnforced(zk, paths.receipts, acl))) return null
+  if (isEmpty && leftCount + (await deleteEmpty(zk, [paths.waiting, paths.claims])) >= 1) return null
   // Delete the empty directories that the probe in `isEnforced` may have created.
-  if (stats[1] === null) await deleteEmpty(zk, [`${queue}/${layouts.RECEIPTS_DIRECTORY}`, ...(stats[2] === null ? [queue] : [])])
+  if (receipts === null) await deleteEmpty(zk, root === null ? [paths.receipts, queue] : [paths.receipts])
   const error = new ZooKeeperError('QUOTA_EXCEEDED', 'QUOTA_EXCEEDED: consumers need the last nodes', { path: queue })
   return withQuotaAdvice(error, queue, 'add an entry')
 }
-
-/** What a client knows of the queues that its acknowledgements put into, by path on the server. */
-const targetsOfClient = new WeakMap<ZooKeeper, Map<string, { unlimitedUntilMs: number; sentCount: number }>>()
 
 /**
  * Rejects if `count` puts that commit with a job of `source` would use the reserve of `target`. Dispose of the result after the commit.
@@ -117,16 +105,14 @@ export async function admitAttachedPuts(
   acl: readonly Acl[],
   makeReceipt: () => Promise<unknown>,
 ): Promise<Disposable | null> {
-  const targets = targetsOfClient.getOrInsertComputed(rootClientOf(zk), () => new Map())
+  const known = new QueueHome(zk, target).shared
   const nowMs = zk.runtime.clock.monotonicMs()
-  if (nowMs < (targets.get(zk.chroot + target)?.unlimitedUntilMs ?? 0)) return null
-  if (targets.size > SIBLINGS_MAX) for (const [key, { sentCount }] of targets) if (sentCount === 0) targets.delete(key)
-  const known = targets.getOrInsert(zk.chroot + target, { unlimitedUntilMs: 0, sentCount: 0 })
+  if (nowMs < known.unlimitedUntilMs) return null
   // The servers count only applied nodes, so count this client's other acknowledgements, too.
-  const othersCount = known.sentCount
-  known.sentCount += count
+  const othersCount = known.attachedPutCount
+  known.attachedPutCount += count
   using admission = new DisposableStack()
-  admission.defer(() => (known.sentCount -= count))
+  admission.defer(() => (known.attachedPutCount -= count))
   const capacity = (await remainingNodeQuota(zk, target)) ?? Number.POSITIVE_INFINITY
   if (!Number.isFinite(capacity)) known.unlimitedUntilMs = nowMs + QUOTA_RECHECK_MS
   if (nodeQuotaAboveReserve(capacity - othersCount - count) >= QUOTA_MARGIN) return admission.move()
@@ -146,8 +132,8 @@ function commonAncestorOf(path: string, other: string): string {
 
 /** Whether the servers enforce hard quotas (`enforceQuota`). No request reports that, so each client briefly exceeds a quota once. */
 async function isEnforced(zk: ZooKeeper, receipts: string, acl: readonly Acl[]): Promise<boolean> {
-  const known = enforcesQuotas.get(rootClientOf(zk))
-  if (known !== undefined) return known
+  const { support } = ClientState.of(zk)
+  if (support.enforcesQuotas !== null) return support.enforcesQuotas
   const last = childPath(receipts, makeUuid(zk.runtime.random))
   const paths = Array.from({ length: PROBE_NODES }, (_, index) => `${last}-${index}`)
   const options = { mode: 'ephemeral', acl } as const
@@ -159,31 +145,30 @@ async function isEnforced(zk: ZooKeeper, receipts: string, acl: readonly Acl[]):
       paths.reduce((all, path) => all.create(path, '', options), attempt()).commit(once),
     )
     await paths.reduce((all, path) => all.delete(path), attempt()).commit(once)
-    enforcesQuotas.set(rootClientOf(zk), false)
+    support.enforcesQuotas = false
   } catch (error) {
     // NO_NODE also proves enforcement: a worker hit the quota and deleted the probe nodes.
-    if (isZooKeeperError(error, 'QUOTA_EXCEEDED') || isZooKeeperError(error, 'NO_NODE'))
-      enforcesQuotas.set(rootClientOf(zk), true)
+    if (isZooKeeperError(error, 'QUOTA_EXCEEDED') || isZooKeeperError(error, 'NO_NODE')) support.enforcesQuotas = true
     if (isZooKeeperError(error, 'NO_AUTH')) return false
     await Promise.allSettled(paths.map((path) => deleteGuaranteed(zk, path)))
   }
-  return enforcesQuotas.get(rootClientOf(zk)) ?? false
+  return support.enforcesQuotas ?? false
 }
 
 /** A queue and its dead-letter queue, given either. */
-function familyOf(queue: string): [main: string, failed: string] {
-  const main = queue.replace(/(?<=.)\/failed$/, '')
-  return [main, `${main}/${layouts.DEAD_LETTER_DIRECTORY}`]
+function familyOf(queue: string): [main: QueuePaths, failed: QueuePaths] {
+  const main = new QueuePaths(queue.replace(/(?<=.)\/failed$/, ''))
+  return [main, main.failed]
 }
 
 /** Whether the queue, or a sibling below the same quota, has claims whose release would free quota. `zxids` changes with the claims. */
 async function claimsSharingQuota(zk: ZooKeeper, queue: string): Promise<{ exist: boolean; zxids: string }> {
   const family = familyOf(queue)
-  const parent = parentPathOf(family[0]) || '/'
+  const parent = parentPathOf(family[0].queue) || '/'
   const names = Number.isFinite(await remainingNodeQuota(zk, parent)) ? await zk.children(parent).catch(() => []) : []
-  const queues = [...family, ...names.slice(0, SIBLINGS_MAX).map((name) => childPath(parent, name))]
+  const queues = [...family, ...names.slice(0, SIBLINGS_MAX).map((name) => new QueuePaths(childPath(parent, name)))]
   const stats = await Promise.all(
-    queues.map((path) => retryAcrossSessions(zk, null, () => zk.exists(`${path}/${layouts.CLAIMS_DIRECTORY}`)).catch(() => null)),
+    queues.map(({ claims }) => retryAcrossSessions(zk, null, () => zk.exists(claims)).catch(() => null)),
   )
   const used = stats.filter((stat) => stat !== null).filter(({ cversion }) => cversion !== 0)
   return { exist: used.some(({ numChildren }) => numChildren > 0), zxids: used.map(({ pzxid }) => pzxid).join() }
@@ -216,19 +201,16 @@ export class QuotaStandstill {
  */
 async function reclaimQuota(zk: ZooKeeper, queue: string, ownClaims: number): Promise<boolean> {
   const list = (path: string): Promise<string[]> => listDirectory(zk, path, null).catch(() => [])
-  if ((await list(`${queue}/${layouts.CLAIMS_DIRECTORY}`)).length > ownClaims) return false
+  if ((await list(new QueuePaths(queue).claims)).length > ownClaims) return false
   const family = familyOf(queue)
-  const receipts = `${family[0]}/${layouts.RECEIPTS_DIRECTORY}`
+  const { receipts } = family[0]
   await Promise.allSettled(
     (await list(receipts)).map(async (name) => {
       const path = childPath(receipts, name)
       if ((await zk.exists(path))?.ephemeralOwner) await deleteGuaranteed(zk, path)
     }),
   )
-  await deleteEmpty(zk, [
-    receipts,
-    ...family.flatMap((path) => [`${path}/${layouts.WAITING_DIRECTORY}`, `${path}/${layouts.CLAIMS_DIRECTORY}`]),
-  ])
+  await deleteEmpty(zk, [receipts, ...family.flatMap(({ waiting, claims }) => [waiting, claims])])
   return true
 }
 

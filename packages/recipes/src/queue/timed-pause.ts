@@ -24,6 +24,7 @@ import { ensureDirectory, readNode } from '../nodes/directory.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 import type { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
 import { QueueExtension } from './queue-extension.ts'
+import type { QueueHome } from './queue-home.ts'
 import { missingQueueError, type SettingWatch, settingAcl, watchSetting } from './queue-setting.ts'
 
 const ONCE = { retry: retries.none }
@@ -31,15 +32,17 @@ const ONCE = { retry: retries.none }
 export class TimedPause {
   readonly path: string
   readonly #zk: ZooKeeper
+  readonly #home: QueueHome
   readonly #queue: string
   readonly #acl: readonly Acl[]
   /** The end of the last node that was judged, on this client's monotonic clock. Judging needs a write, so each node is judged once. */
   #judged: { readonly czxid: bigint; readonly endMs: number } | null = null
 
-  constructor(zk: ZooKeeper, queue: string, acl: readonly Acl[]) {
-    this.path = `${queue}/${layouts.TIMED_PAUSE_NODE}`
-    this.#zk = zk
-    this.#queue = queue
+  constructor(home: QueueHome, acl: readonly Acl[]) {
+    this.path = home.paths.timedPause
+    this.#zk = home.zk
+    this.#home = home
+    this.#queue = home.paths.queue
     this.#acl = acl
   }
 
@@ -48,7 +51,7 @@ export class TimedPause {
     const zk = this.#zk
     const path = this.path
     const acl = await settingAcl(zk, this.#queue, this.#acl, signal)
-    const extension = new QueueExtension(zk, this.#queue)
+    const extension = new QueueExtension(this.#home)
     let checksIdentity = await extension.probe(signal)
     let firstZxid: bigint | null = null
     await retryAcrossSessions(zk, signal, async () => {
@@ -94,7 +97,7 @@ export class TimedPause {
       const node = await readNode(this.#zk, this.path, null)
       return node && (await this.#restMs(node)) + this.#zk.runtime.clock.monotonicMs()
     }
-    return watchSetting(this.#zk, this.path, read, (cause) => {
+    return watchSetting(this.#home, this.path, read, (cause) => {
       const message = `this client may not read ${this.path}, so it cannot tell when the pause ends: give it the permission read (NO_AUTH)`
       throw new ZooKeeperError('NO_AUTH', message, { path: this.path, cause })
     })

@@ -186,6 +186,22 @@ export function unlessAborted<T>(signal: AbortSignal | null, promise: Promise<T>
   return signal === null ? promise : raceWithSignal(signal, [promise])
 }
 
+/** Whether one of the promises resolves before the delay, which may be infinite, is over. Leaves no timer behind. */
+export async function settlesWithin(
+  zk: ZooKeeper,
+  delayMs: number,
+  promises: readonly Promise<void>[],
+  signal: AbortSignal | null,
+): Promise<boolean> {
+  const expiry = Promise.withResolvers<'expired'>()
+  const timer = Number.isFinite(delayMs) ? zk.runtime.timers.after(delayMs, () => expiry.resolve('expired')) : null
+  try {
+    return (await raceWithSignal<unknown>(signal, [...promises, expiry.promise])) !== 'expired'
+  } finally {
+    timer?.cancel()
+  }
+}
+
 /** Settles after `delayMs`, or rejects with the signal's reason. */
 export function pause(zk: ZooKeeper, delayMs: number, signal: AbortSignal | null): Promise<void> {
   return new Promise((resolve, reject) => {

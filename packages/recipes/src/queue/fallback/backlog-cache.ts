@@ -11,13 +11,14 @@
 import { isZooKeeperError, retries, type Stat, type WatchEvent, type WatchHandle, type ZooKeeper } from '@tskeeper/client'
 import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
 import { warn } from '@tskeeper/client/internal/warning-logger'
-import * as layouts from '@tskeeper/protocol/layouts'
 import * as queues from '@tskeeper/protocol/queues'
-import { listDirectory, nodeNameOf, parentPathOf, rootClientOf } from '../../nodes/directory.ts'
+import { nodeNameOf, parentPathOf } from '../../nodes/directory.ts'
 import { sleepWhileOpen } from '../../session/background-loop.ts'
 import { unlessAborted } from '../../session/cancellation.ts'
 import { isSessionExpiredError, isTransientError, retryAcrossSessions } from '../../session/retry.ts'
 import { watchChildren } from '../../session/shared-watch.ts'
+import type { QueuePaths } from '../queue-paths.ts'
+import type { ServerSupport } from '../server-support.ts'
 
 /** From this size on, a queue is cached in a `QueueView`. Listing a shorter queue is cheaper than watching other workers' claims. */
 const WATCHED_QUEUE_SIZE_MIN = 100
@@ -32,25 +33,60 @@ const EVENTS_SPARE = 1_000
 
 type JobIndex = queues.JobIndex
 
-/**
- * A queue's jobs, and the names of its claims, which the index gets only when it is used. `claims` is null if their directory is missing.
- */
-export type QueueListing = readonly [index: JobIndex, claims: readonly string[] | null]
-
-interface Listing<Result = unknown> {
-  readonly result: Promise<Result>
-  next?: Promise<Result>
+/** A queue's jobs and claims at one moment. */
+export interface QueueListing {
+  readonly index: JobIndex
+  /** The names of the claims, which the index gets only when it is used. Null if their directory is missing. */
+  readonly claims: readonly string[] | null
+  /** By their terms. Many concurrent calls share a listing, and each would otherwise step over the jobs of all others. */
+  readonly choices: Map<string, SharedChoice>
 }
 
-/** The cached listings of long queues, by client and by path on the server. */
-const viewsOfClient = new WeakMap<ZooKeeper, Map<string, QueueView>>()
-/**
- * The directory listings in progress. Callers that arrive meanwhile share one follow-up listing, because one listing per caller could
- * take longer than the session timeout.
- */
-const listsOfClient = new WeakMap<ZooKeeper, Map<string, Listing>>()
-/** Servers before 3.6 close the connection when asked for a persistent watch, so each client asks only once. */
-const clientsWithoutWatches = new WeakSet<ZooKeeper>()
+/** A choice that several calls of a client may claim from. */
+export interface SharedChoice extends queues.Choice {
+  /** How many of the first jobs those calls have tried to claim. */
+  triedCount: number
+}
+
+/** What a client keeps of one queue's backlog. */
+export class BacklogState {
+  /** Null unless the queue is long. */
+  view: QueueView | null = null
+  readonly jobs: SharedRead<JobIndex> = new SharedRead()
+  readonly jobsAndClaims: SharedRead<QueueListing> = new SharedRead()
+
+  get isUnused(): boolean {
+    return this.view === null && !this.jobs.isRunning && !this.jobsAndClaims.isRunning
+  }
+}
+
+/** The parts of a `QueueHome` that a listing needs. */
+interface ListedQueue {
+  readonly zk: ZooKeeper
+  readonly paths: QueuePaths
+  readonly client: { readonly support: ServerSupport }
+  readonly shared: { readonly backlog: BacklogState }
+}
+
+/** Callers that arrive during a listing share one follow-up, because one for each could take longer than the session timeout. */
+class SharedRead<Result> {
+  #running: { readonly result: Promise<Result>; next?: Promise<Result> } | null = null
+
+  get isRunning(): boolean {
+    return this.#running !== null
+  }
+
+  /** Runs `read`, unless a read is under way. That one may be older than the call, so then it waits for `readAgain`. */
+  run(signal: AbortSignal | null, read: () => Promise<Result>, readAgain: () => Promise<Result>): Promise<Result> {
+    if (this.#running !== null) {
+      this.#running.next ??= this.#running.result.then(readAgain, readAgain)
+      return unlessAborted(signal, this.#running.next)
+    }
+    const result = read().finally(() => (this.#running = null))
+    this.#running = { result }
+    return result
+  }
+}
 
 /**
  * Disables retries, because their extra promise would deliver the reply after later watch events. On servers that send events without
@@ -59,69 +95,56 @@ const clientsWithoutWatches = new WeakSet<ZooKeeper>()
 const WITHOUT_RETRY = { retry: retries.none }
 
 /** The jobs of a queue, at least as new as the call. They change with later calls, so use them before the next `await`. */
-export async function readBacklog(zk: ZooKeeper, directory: string, signal: AbortSignal | null): Promise<JobIndex> {
-  const view = viewOf(zk, directory)
-  if (view !== undefined) return await unlessAborted(signal, view.read())
-  const list = async () => backlogOf(zk, directory, await listDirectory(zk, directory, signal))
-  return await shareListing(zk, directory, signal, list, () => readBacklog(zk, directory, null))
+export async function readBacklog(queue: ListedQueue, signal: AbortSignal | null): Promise<JobIndex> {
+  const { backlog } = queue.shared
+  if (backlog.view !== null) return await unlessAborted(signal, backlog.view.read())
+  const list = async (): Promise<JobIndex> =>
+    backlogOf(queue, (await childrenOrNull(queue.zk, queue.paths.entries, signal)) ?? [])
+  return await backlog.jobs.run(signal, list, () => readBacklog(queue, null))
 }
 
 /** At least as new as the call. Concurrent callers may get the same object. */
-export function readListing(zk: ZooKeeper, queue: string, signal: AbortSignal | null): Promise<QueueListing> {
-  const directory = `${queue}/${layouts.CLAIMS_DIRECTORY}`
+export function readListing(queue: ListedQueue, signal: AbortSignal | null): Promise<QueueListing> {
   const list = async (): Promise<QueueListing> => {
     // Await both together. If both failed and were awaited in sequence, the second would be an unhandled rejection.
-    const [claims, index] = await Promise.all([
-      retryAcrossSessions(zk, signal, () => zk.children(directory)).catch((error: unknown) =>
-        isZooKeeperError(error, 'NO_NODE') ? null : Promise.reject(error),
-      ),
-      readBacklog(zk, `${queue}/${layouts.ENTRIES_DIRECTORY}`, signal),
-    ])
-    return [index, claims]
+    const [claims, index] = await Promise.all([childrenOrNull(queue.zk, queue.paths.claims, signal), readBacklog(queue, signal)])
+    return listingOf(index, claims)
   }
-  return shareListing(zk, directory, signal, list, () => readListing(zk, queue, null))
+  return queue.shared.backlog.jobsAndClaims.run(signal, list, () => readListing(queue, null))
 }
 
-/** Runs `list`, unless the directory is being listed. That listing may be older than the call, so then it waits for `listAgain`. */
-function shareListing<Result>(
-  zk: ZooKeeper,
-  directory: string,
-  signal: AbortSignal | null,
-  list: () => Promise<Result>,
-  listAgain: () => Promise<Result>,
-): Promise<Result> {
-  const lists = listsOfClient.getOrInsertComputed(rootClientOf(zk), () => new Map())
-  const key = zk.chroot + directory
-  const running = lists.get(key) as Listing<Result> | undefined
-  if (running !== undefined) return unlessAborted(signal, (running.next ??= running.result.then(listAgain, listAgain)))
-  const result = list().finally(() => lists.delete(key))
-  lists.set(key, { result })
-  return result
+export function listingOf(index: JobIndex, claims: readonly string[] | null): QueueListing {
+  return { index, claims, choices: new Map() }
+}
+
+function childrenOrNull(zk: ZooKeeper, directory: string, signal: AbortSignal | null): Promise<string[] | null> {
+  return retryAcrossSessions(zk, signal, () => zk.children(directory)).catch((error: unknown) =>
+    isZooKeeperError(error, 'NO_NODE') ? null : Promise.reject(error),
+  )
 }
 
 /** Like `readBacklog`, with a promise that settles when the jobs may have changed. Null if the directory is missing. */
 export async function watchBacklog(
-  zk: ZooKeeper,
-  directory: string,
+  queue: ListedQueue,
   signal: AbortSignal,
 ): Promise<{ readonly value: JobIndex; readonly changed: Promise<void>; readonly mayMissChanges: boolean } | null> {
-  const view = viewOf(zk, directory)
-  if (view !== undefined) {
+  const { view } = queue.shared.backlog
+  if (view !== null) {
     const { changed } = view
     return { value: await unlessAborted(signal, view.read()), changed, mayMissChanges: true }
   }
-  const list = await watchChildren(zk, directory, signal)
+  const list = await watchChildren(queue.zk, queue.paths.entries, signal)
   if (list === null) return null
-  const value = backlogOf(zk, directory, list.value)
+  const value = backlogOf(queue, list.value)
   // If `backlogOf` has just created a `QueueView`, report a change at once. On Apache's servers before 3.9, the view's persistent watch
   // keeps this child watch from firing.
-  return { value, changed: viewOf(zk, directory) === undefined ? list.changed : Promise.resolve(), mayMissChanges: false }
+  return { value, changed: queue.shared.backlog.view === null ? list.changed : Promise.resolve(), mayMissChanges: false }
 }
 
 /** Keeps an idle worker's `QueueView` from expiring. Otherwise the next change would make all idle workers list the queue at once. */
-export function retainQueueView(zk: ZooKeeper, directory: string): void {
-  const view = viewOf(zk, directory)
-  if (view !== undefined) view.isUsed = true
+export function retainQueueView(queue: ListedQueue): void {
+  const { view } = queue.shared.backlog
+  if (view !== null) view.isUsed = true
 }
 
 /** Warns if the queue has too many jobs, or if their names are too long. `nameLength` is the total length of all names. */
@@ -135,27 +158,21 @@ export function warnIfQueueTooLong(zk: ZooKeeper, directory: string, size: numbe
   warn(`${parentPathOf(directory)} has more than ${excess}; ${advice}`, zk)
 }
 
-function viewOf(zk: ZooKeeper, directory: string): QueueView | undefined {
-  return viewsOfClient.get(rootClientOf(zk))?.get(zk.chroot + directory)
-}
-
-/** Builds a backlog from job names. For a long queue, also creates a `QueueView` that later calls reuse. */
-function backlogOf(zk: ZooKeeper, directory: string, names: readonly string[]): JobIndex {
-  const backlog = new queues.JobIndex()
-  backlog.setEntries(names)
-  warnIfQueueTooLong(zk, directory, backlog.size, backlog.nameLength)
-  const root = rootClientOf(zk)
-  if (backlog.size < WATCHED_QUEUE_SIZE_MIN || clientsWithoutWatches.has(root) || viewOf(zk, directory) !== undefined)
-    return backlog
-  const views = viewsOfClient.get(root) ?? new Map<string, QueueView>()
-  const key = zk.chroot + directory
-  viewsOfClient.set(root, views.set(key, new QueueView(zk, directory, backlog, () => views.delete(key))))
-  return backlog
+/** Builds a backlog from the jobs' names. For a long queue, also creates a `QueueView` that later calls reuse. */
+function backlogOf(queue: ListedQueue, names: readonly string[]): JobIndex {
+  const index = new queues.JobIndex()
+  index.setEntries(names)
+  warnIfQueueTooLong(queue.zk, queue.paths.entries, index.size, index.nameLength)
+  const { backlog } = queue.shared
+  if (index.size >= WATCHED_QUEUE_SIZE_MIN && queue.client.support.hasPersistentWatches)
+    backlog.view ??= new QueueView(queue, index, () => (backlog.view = null))
+  return index
 }
 
 /** A cache of a long queue's jobs, updated by a watch. Only `read` sets the watch, so a one-off call like `size` causes no events. */
 class QueueView {
   readonly #zk: ZooKeeper
+  readonly #support: ServerSupport
   readonly #directory: string
   readonly #backlog: JobIndex
   readonly #end = new AbortController()
@@ -167,12 +184,12 @@ class QueueView {
   /** The update that is under way, and the one that later callers share. */
   #updating: Promise<unknown> | null = null
   #next: Promise<JobIndex> | null = null
-  #changed: Promise<void> | null = null
-  #wake: () => void = () => {}
+  #changed: PromiseWithResolvers<void> | null = null
 
-  constructor(zk: ZooKeeper, directory: string, backlog: JobIndex, onEnd: () => void) {
+  constructor({ zk, paths, client }: ListedQueue, backlog: JobIndex, onEnd: () => void) {
     this.#zk = zk
-    this.#directory = directory
+    this.#support = client.support
+    this.#directory = paths.entries
     this.#backlog = backlog
     void this.#untilUnused().then(() => {
       onEnd()
@@ -183,7 +200,8 @@ class QueueView {
 
   /** Resolves at the queue's next change, or when the view drops its watch. */
   get changed(): Promise<void> {
-    return (this.#changed ??= new Promise((resolve) => (this.#wake = resolve)))
+    this.#changed ??= Promise.withResolvers()
+    return this.#changed.promise
   }
 
   /** Sends its request before it returns, unless an update is under way. */
@@ -233,7 +251,7 @@ class QueueView {
       if (this.#end.signal.aborted) this.#unwatch()
     } catch (error) {
       if (isTransientError(error) || isSessionExpiredError(error)) throw error
-      if (isZooKeeperError(error, 'UNIMPLEMENTED')) clientsWithoutWatches.add(rootClientOf(this.#zk))
+      if (isZooKeeperError(error, 'UNIMPLEMENTED')) this.#support.hasPersistentWatches = false
       this.#end.abort()
     }
   }
@@ -284,7 +302,7 @@ class QueueView {
   }
 
   #notify(): void {
-    this.#wake()
+    this.#changed?.resolve()
     this.#changed = null
   }
 }

@@ -8,7 +8,7 @@ import { type Acl, retries, type TimerHandle, type TransactionOperation, type Zo
 import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
 import * as layouts from '@tskeeper/protocol/layouts'
 import { childPath, listDirectory } from '../../nodes/directory.ts'
-import { raceWithSignal, unlessAborted } from '../../session/cancellation.ts'
+import { raceWithSignal, settlesWithin, unlessAborted } from '../../session/cancellation.ts'
 import { watchNode } from '../../session/shared-watch.ts'
 import { type ContenderNode, createContender, deleteContender, sortWaitQueue } from '../../wait-queue/contender-node.ts'
 import type { SequentialName } from '../../wait-queue/sequence.ts'
@@ -202,22 +202,5 @@ export class Waiter implements Disposable {
       ahead = rest
       graceMs = Math.min(POLL_MS, ahead.length * turnMs)
     }
-  }
-}
-
-/** Whether one of the promises resolves before the delay, which may be infinite, is over. Leaves no timer behind. */
-export async function settlesWithin(
-  zk: ZooKeeper,
-  delayMs: number,
-  promises: readonly Promise<void>[],
-  signal: AbortSignal | null,
-): Promise<boolean> {
-  let expire = (): void => {}
-  const expired = new Promise<'expired'>((resolve) => (expire = () => resolve('expired')))
-  const timer = Number.isFinite(delayMs) ? zk.runtime.timers.after(delayMs, expire) : null
-  try {
-    return (await raceWithSignal<unknown>(signal, [...promises, expired])) !== 'expired'
-  } finally {
-    timer?.cancel()
   }
 }

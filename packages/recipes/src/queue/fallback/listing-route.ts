@@ -3,39 +3,35 @@
 // A worker without rivals lists the queue and claims its first jobs. Idle workers, and those that have lost a race, take turns in a wait
 // queue. Only the first one claims, and the transaction with its claims also deletes its node.
 
-import * as layouts from '@tskeeper/protocol/layouts'
 import { recheckIntervalMs } from '../../session/background-loop.ts'
-import { unlessAborted } from '../../session/cancellation.ts'
+import { settlesWithin, unlessAborted } from '../../session/cancellation.ts'
 import { watchChildren } from '../../session/shared-watch.ts'
 import { isQuotaNearlyFull } from '../quota-reserve.ts'
 import { interruptionsOf } from '../take/attempts.ts'
-import type { JobClaims } from '../take/job-claims.ts'
+import type { SourceQueue } from '../take/source-queue.ts'
 import type { Step, WorkerSlots } from '../take/take-states.ts'
-import { type QueueListing, readListing, watchBacklog } from './backlog-cache.ts'
-import { ClientWaitQueue, settlesWithin, type Waiter } from './client-wait-queue.ts'
-import type { Chooser, NamedClaims, NamedStep, TakenQueue } from './named-claims.ts'
+import { listingOf, type QueueListing, readListing, watchBacklog } from './backlog-cache.ts'
+import type { ClaimTransactions } from './claim-transactions.ts'
+import { ClientWaitQueue, type Waiter } from './client-wait-queue.ts'
+import type { Chooser, NamedClaims, NamedStep } from './named-claims.ts'
 import { chooseFromListing, JobProbe } from './work-probe.ts'
 
 /** The longest sleep while waiting for a delayed job. The wall clock may be adjusted, so it is read again after this time. */
 const RECHECK_MS = 60_000
 
 export class ListingRoute {
-  readonly #queue: TakenQueue
-  readonly #claimer: JobClaims
+  readonly #queue: SourceQueue
+  readonly #transactions: ClaimTransactions
   readonly #named: NamedClaims
-  readonly #entries: string
-  readonly #claims: string
   readonly #waitQueue: ClientWaitQueue
   /** The interruptions of the free jobs that are known to have any. A name does not show them. */
   readonly #interruptions = new Map<string, number>()
 
-  constructor(queue: TakenQueue, claimer: JobClaims, named: NamedClaims) {
+  constructor(queue: SourceQueue, transactions: ClaimTransactions, named: NamedClaims) {
     this.#queue = queue
-    this.#claimer = claimer
+    this.#transactions = transactions
     this.#named = named
-    this.#entries = `${queue.path}/${layouts.ENTRIES_DIRECTORY}`
-    this.#claims = `${queue.path}/${layouts.CLAIMS_DIRECTORY}`
-    this.#waitQueue = new ClientWaitQueue(queue.zk, `${queue.path}/${layouts.WAITING_DIRECTORY}`)
+    this.#waitQueue = new ClientWaitQueue(queue.home.zk, queue.home.paths.waiting)
   }
 
   async step(
@@ -51,7 +47,7 @@ export class ListingRoute {
   }
 
   list(signal: AbortSignal): Promise<QueueListing> {
-    const listing = readListing(this.#queue.zk, this.#queue.path, signal)
+    const listing = readListing(this.#queue.home, signal)
     // A worker that stops never awaits it.
     listing.catch(() => undefined)
     return listing
@@ -60,11 +56,13 @@ export class ListingRoute {
   /** Joins the wait queue, and stays until it has had its turn or lost its place. */
   async #takeTurn(slots: WorkerSlots, isWorkPending: boolean, signal: AbortSignal): Promise<Step> {
     // Near a quota, the node would use what other workers need for their claims.
-    if (isQuotaNearlyFull(await unlessAborted(signal, this.#claimer.remainingQuota()))) return { finding: 'no space' }
+    if (isQuotaNearlyFull(await unlessAborted(signal, this.#transactions.remainingQuota()))) return { finding: 'no space' }
     using waiter = await this.#waitQueue.join(this.#queue.acl, signal)
     const probe = new JobProbe(this.#queue, waiter, signal)
     let listing: Promise<QueueListing> | null = null
-    for (let isBusy = isWorkPending, hasRivals = waiter.followsOthers; ; isBusy = true) {
+    let isBusy = isWorkPending
+    let hasRivals = waiter.followsOthers
+    for (;;) {
       const place = await waiter.place(signal)
       if (place === null) return { finding: 'again' }
       hasRivals ||= place.ahead.length + place.behind.length > 0
@@ -75,6 +73,7 @@ export class ListingRoute {
         return step.finding === 'free' && hasRivals ? { ...step, finding: 'rivals' } : step
       }
       await waiter.waitBehind(place.ahead, probe, isBusy, signal)
+      isBusy = true
       // All others wait for this turn, so the queue is listed in one round trip with the waiters.
       listing = isWorkPending ? this.list(signal) : null
     }
@@ -82,16 +81,14 @@ export class ListingRoute {
 
   /** Watches the queue as the first waiter, until it has tried to claim. */
   async #claimAsFirst(slots: WorkerSlots, waiter: Waiter, signal: AbortSignal): Promise<NamedStep> {
-    const { zk, directories } = this.#queue
+    const { home, directories } = this.#queue
+    const { zk, paths } = home
     while (!waiter.isGone) {
-      const [claims, entries] = await Promise.all([
-        watchChildren(zk, this.#claims, signal),
-        watchBacklog(zk, this.#entries, signal),
-      ])
-      if (claims === null) await directories.create(layouts.CLAIMS_DIRECTORY, signal)
-      if (entries === null) await directories.create(layouts.ENTRIES_DIRECTORY, signal)
+      const [claims, entries] = await Promise.all([watchChildren(zk, paths.claims, signal), watchBacklog(home, signal)])
+      if (claims === null) await directories.create(paths.claims, signal)
+      if (entries === null) await directories.create(paths.entries, signal)
       if (claims === null || entries === null) continue
-      const step = await this.#named.claim(this.#chooser([entries.value, claims.value], signal), slots, waiter, signal)
+      const step = await this.#named.claim(this.#chooser(listingOf(entries.value, claims.value), signal), slots, waiter, signal)
       if (step.finding !== 'none') return step
       const waitMs = Math.min(step.delayMs ?? 0, entries.mayMissChanges ? recheckIntervalMs(zk) : Number.POSITIVE_INFINITY)
       const delayMs = Number.isFinite(waitMs) ? Math.min(RECHECK_MS, Math.max(1, waitMs)) : waitMs
@@ -103,15 +100,16 @@ export class ListingRoute {
 
   /** The first choice uses the listing `first`, if there is one. */
   #chooser(first: QueueListing | Promise<QueueListing> | null, signal: AbortSignal): Chooser {
-    const { zk, path, directories } = this.#queue
+    const { home, directories } = this.#queue
     const known = this.#interruptions
     let given = first
     return async (terms) => {
       const reading = given ?? this.list(signal)
       given = null
       const listing = await reading
-      const [index, claims] = listing
-      for (const read = new Set<string>(); ;) {
+      const { index, claims } = listing
+      const read = new Set<string>()
+      for (;;) {
         const choice = chooseFromListing(this.#queue, listing, terms, ({ name }) => known.get(name) ?? 0)
         for (const name of known.keys()) if (index.get(name) === undefined || index.isClaimed(name)) known.delete(name)
         if (choice.jobs.length > 0 && claims === null && read.size === 0) await directories.prepareClaims(signal)
@@ -119,7 +117,7 @@ export class ListingRoute {
         else if (directories.prepared !== null) await unlessAborted(signal, directories.prepared)
         const unread = terms.attemptsMax === 0 ? [] : choice.jobs.map(({ name }) => name).filter((name) => !read.has(name))
         if (unread.length === 0) return choice
-        const counts = await Promise.all(unread.map((name) => interruptionsOf(zk, path, name, signal)))
+        const counts = await Promise.all(unread.map((name) => interruptionsOf(home, name, signal)))
         if (unread.every((name, at) => counts[at] === (known.get(name) ?? 0))) return choice
         for (const [at, name] of unread.entries()) {
           read.add(name)

@@ -1,34 +1,23 @@
 // Claims jobs by their names, and obeys the pause, the limits and crash isolation while doing so. The fallback always claims this way.
 // So does a worker whose servers have refused the leader's claims, because only these know what to do at a quota or with an odd ACL.
 
-import type { ZooKeeper } from '@tskeeper/client'
 import { parseJobName } from '@tskeeper/protocol/layouts'
 import * as queues from '@tskeeper/protocol/queues'
-import { rootClientOf } from '../../nodes/directory.ts'
 import { unlessAborted, untilDoneOrAborted } from '../../session/cancellation.ts'
-import type { QueueExtension } from '../queue-extension.ts'
-import type { QueueLimiter } from '../queue-limits.ts'
-import type { QueuePause } from '../queue-pause.ts'
+import type { QueueState } from '../queue-home.ts'
 import type { CrashIsolation } from '../take/crash-isolation.ts'
 import type { JobClaims } from '../take/job-claims.ts'
-import type { QueueDirectories } from '../take/queue-directories.ts'
+import type { SourceQueue } from '../take/source-queue.ts'
 import type { Step, WorkerSlots } from '../take/take-states.ts'
-import type { SourceQueue } from '../take/taken-entry.ts'
+import type { SharedChoice } from './backlog-cache.ts'
+import type { ClaimTransactions } from './claim-transactions.ts'
 import type { Waiter } from './client-wait-queue.ts'
 
 /** A claim that takes longer, as across a reconnect, is given back if a pause has begun: the operator may have seen no running job. */
 const SLOW_CLAIM_MS = 1_000
 
-export interface TakenQueue extends SourceQueue {
-  readonly zk: ZooKeeper
-  readonly extension: QueueExtension
-  readonly pause: QueuePause
-  readonly limits: QueueLimiter
-  readonly directories: QueueDirectories
-}
-
 /** Chooses from a state of the queue that is no older than the call. */
-export type Chooser = (terms: queues.WorkerTerms) => Promise<queues.Choice>
+export type Chooser = (terms: queues.WorkerTerms) => Promise<SharedChoice>
 
 export interface NamedStep extends Step {
   /** With `none`: no job may be claimed before this delay is over, or the queue changes, or else `changed` resolves. */
@@ -36,41 +25,40 @@ export interface NamedStep extends Step {
   readonly changed?: Promise<void>
 }
 
-/** A client's concurrent calls on one queue. They leave each other's jobs alone. */
-interface Calls {
-  wantedCount: number
-  readonly claiming: Map<string, Promise<unknown>>
-}
-
-/** By path on the server. */
-const callsOfClient = new WeakMap<ZooKeeper, Map<string, Calls>>()
-
-/** How many of a choice's first jobs the calls that share it have tried to claim. */
-const passedOfChoice = new WeakMap<queues.Choice, number>()
-
 export class NamedClaims {
-  readonly #queue: TakenQueue
-  readonly #claimer: JobClaims
+  readonly #queue: SourceQueue
+  readonly #claims: JobClaims
+  readonly #transactions: ClaimTransactions
   /** The size limit of the next batch. It shrinks while claims fail because of a quota, or of rivals that ignore the wait queue. */
   #batchMax: number = queues.BATCH_MAX
 
-  constructor(queue: TakenQueue, claimer: JobClaims) {
+  constructor(queue: SourceQueue, claims: JobClaims, transactions: ClaimTransactions) {
     this.#queue = queue
-    this.#claimer = claimer
+    this.#claims = claims
+    this.#transactions = transactions
   }
 
   /** Tries once to claim the first jobs. The claims' transaction also deletes the node of `waiter`. */
   async claim(choose: Chooser, slots: WorkerSlots, waiter: Waiter | null, signal: AbortSignal): Promise<NamedStep> {
-    const { zk, path } = this.#queue
-    const all = callsOfClient.getOrInsertComputed(rootClientOf(zk), () => new Map())
-    const calls = all.getOrInsertComputed(zk.chroot + path, () => ({ wantedCount: 0, claiming: new Map() }))
+    const { shared } = this.#queue.home
     const count = Math.min(slots.free, this.#batchMax)
-    calls.wantedCount += count
+    shared.wantedCount += count
     try {
-      return await this.#claim(choose, count, slots.isolation, waiter, calls, signal)
+      return await this.#claim(choose, count, slots.isolation, waiter, shared, signal)
     } finally {
-      if ((calls.wantedCount -= count) === 0) all.delete(zk.chroot + path)
+      shared.wantedCount -= count
     }
+  }
+
+  /** Like `claim`, with the jobs that a look at the member shows. */
+  claimMembersChoice(slots: WorkerSlots, signal: AbortSignal): Promise<Step> {
+    const { extension } = this.#queue
+    const choose: Chooser = async (wanted) => {
+      const terms = { ...wanted, count: Math.min(wanted.count, extension.batchMax) }
+      const outlook = await extension.read<queues.Outlook>({ kind: 'look', terms, mark: null, waits: false }, signal)
+      return { jobs: outlook?.jobs ?? [], deferred: outlook?.deferred ?? [], nextMs: Number.POSITIVE_INFINITY, triedCount: 0 }
+    }
+    return this.claim(choose, slots, null, signal)
   }
 
   async #claim(
@@ -78,10 +66,11 @@ export class NamedClaims {
     count: number,
     isolation: CrashIsolation | null,
     waiter: Waiter | null,
-    calls: Calls,
+    calls: QueueState,
     signal: AbortSignal,
   ): Promise<NamedStep> {
-    const { zk, pause, limits, terms } = this.#queue
+    const { home, pause, limits, terms } = this.#queue
+    const { zk } = home
     // One more shows whether jobs are left.
     const chooseNow = (): ReturnType<Chooser> => choose(terms.of(calls.wantedCount + 1, isolation))
     let choice = await chooseNow()
@@ -94,7 +83,10 @@ export class NamedClaims {
     if (isPaused) return { finding: 'paused' }
     const checkedMs = zk.runtime.clock.monotonicMs()
     let choosing = null as ReturnType<Chooser> | null
-    const onCounting = (): void => void (choosing = chooseNow()).catch(() => undefined)
+    const onCounting = (): void => {
+      choosing = chooseNow()
+      choosing.catch(() => undefined)
+    }
     const admission = isLimited ? await limits.admit(signal, waiter, onCounting) : null
     if (admission?.count === 0) return { finding: 'none', delayMs: admission.waitMs, changed: admission.changed }
     // A slot may be free because its job has just returned to the head of the queue, so choose from a state as new as the count.
@@ -111,19 +103,19 @@ export class NamedClaims {
       return { finding: 'again' }
     }
     const fence = admission?.fence ?? null
-    const claiming = this.#claimer.claimAll(names, signal, { fence, waiter })
+    const claiming = this.#transactions.claim(names, signal, { fence, waiter })
     for (const { name } of names) calls.claiming.set(name, claiming)
-    const { entries, wonCount } = await claiming.finally(() => names.forEach(({ name }) => calls.claiming.delete(name)))
+    const { jobs, wonCount } = await claiming.finally(() => names.forEach(({ name }) => calls.claiming.delete(name)))
     this.#adaptBatch(names.length, wonCount, fence !== null)
     if (wonCount === 0) return { finding: 'rivals' }
     // After an error, deliver the jobs as usual, or their claims would stay.
     if (zk.runtime.clock.monotonicMs() - checkedMs > SLOW_CLAIM_MS && (await pause.isInEffect(signal).catch(() => false))) {
-      await untilDoneOrAborted(signal, Promise.all(entries.map((entry) => this.#claimer.giveBack(entry))))
+      await untilDoneOrAborted(signal, Promise.all(jobs.map((job) => this.#claims.giveBack(job))))
       return { finding: 'paused' }
     }
-    const held = await this.#claimer.stillHeld(entries, signal)
+    const held = await this.#claims.stillHeld(jobs, signal)
     const hasMore = open.length > names.length
-    return held.length === 0 ? { finding: 'again' } : { finding: hasMore ? 'free' : 'last', entries: held }
+    return held.length === 0 ? { finding: 'again' } : { finding: hasMore ? 'free' : 'last', jobs: held }
   }
 
   #adaptBatch(count: number, wonCount: number, isFenced: boolean): void {
@@ -135,10 +127,11 @@ export class NamedClaims {
 }
 
 /** The next `count` jobs that no other call of the client claims, and one more if there is one. */
-function nextJobs(choice: queues.Choice, count: number, { claiming }: Calls): queues.Choice['jobs'] {
+function nextJobs(choice: SharedChoice, count: number, { claiming }: QueueState): queues.Choice['jobs'] {
   const open: queues.Choice['jobs'][number][] = []
-  for (let at = passedOfChoice.get(choice) ?? 0, job; open.length <= count && (job = choice.jobs[at++]);) {
-    if (open.length === 0) passedOfChoice.set(choice, at - 1)
+  for (let at = choice.triedCount; at < choice.jobs.length && open.length <= count; at++) {
+    const job = choice.jobs[at] as queues.Choice['jobs'][number]
+    if (open.length === 0) choice.triedCount = at
     if (!claiming.has(job.name)) open.push(job)
   }
   return open

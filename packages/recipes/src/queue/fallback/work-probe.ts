@@ -3,47 +3,43 @@
 // It polls a queue that has jobs or is in use, because a watch would wake every waiter for every job. It watches a queue that stays
 // empty, and goes back to polling at the first event. While a limit is reached, the jobs do not matter, so it sends no requests.
 
-import * as layouts from '@tskeeper/protocol/layouts'
 import * as queues from '@tskeeper/protocol/queues'
 import { recheckIntervalMs } from '../../session/background-loop.ts'
+import { settlesWithin } from '../../session/cancellation.ts'
 import { retryInSession } from '../../session/retry.ts'
-import { type QueueListing, readListing, retainQueueView, watchBacklog } from './backlog-cache.ts'
-import { settlesWithin, type Waiter, type WorkProbe } from './client-wait-queue.ts'
-import type { TakenQueue } from './named-claims.ts'
-
-/** By their terms. Many concurrent calls share a listing, and each would otherwise step over the jobs of all others. */
-const choicesOfListing = new WeakMap<QueueListing, Map<string, queues.Choice>>()
+import type { SourceQueue } from '../take/source-queue.ts'
+import { type QueueListing, readListing, retainQueueView, type SharedChoice, watchBacklog } from './backlog-cache.ts'
+import type { Waiter, WorkProbe } from './client-wait-queue.ts'
 
 /** The jobs that a worker with these terms would claim if the pause and the limits allowed it, and maybe some of the next. */
 export function chooseFromListing(
-  queue: TakenQueue,
+  queue: SourceQueue,
   listing: QueueListing,
   terms: queues.WorkerTerms,
   interruptionsOf: queues.KnownQueue['interruptionsOf'] = () => 0,
-): queues.Choice {
-  const [index, claims] = listing
+): SharedChoice {
+  const { index, claims, choices } = listing
   const all = Number.POSITIVE_INFINITY
-  const nowMs = queue.zk.runtime.clock.nowMs()
+  const nowMs = queue.home.zk.runtime.clock.nowMs()
   queue.terms.backlogSize = index.size
   queue.terms.keepPassedOver((name) => index.get(name) !== undefined)
-  const choose = (count: number): queues.Choice => {
+  const choose = (count: number): SharedChoice => {
     index.setClaims(claims ?? [])
     index.advance(nowMs, all)
-    return queues.chooseJobs({ index, interruptionsOf, scanMax: all }, { count: all }, { ...terms, count, nowMs })
+    const choice = queues.chooseJobs({ index, interruptionsOf, scanMax: all }, { count: all }, { ...terms, count, nowMs })
+    return { ...choice, triedCount: 0 }
   }
   // A choice with risks also depends on the interruptions that its caller knows.
   if (terms.attemptsMax > 0) return choose(terms.count)
-  const choices = choicesOfListing.getOrInsertComputed(listing, () => new Map())
   // Calls that want similar numbers share a choice, too.
   const count = 2 ** Math.ceil(Math.log2(terms.count))
   return choices.getOrInsertComputed(JSON.stringify({ ...terms, count, nowMs: 0 }), () => choose(count))
 }
 
 export class JobProbe implements WorkProbe {
-  readonly #queue: TakenQueue
+  readonly #queue: SourceQueue
   readonly #waiter: Waiter
   readonly #signal: AbortSignal
-  readonly #entries: string
   /** The number of jobs minus claims at the last listing, counted over the existing nodes and over all nodes ever created. */
   #balances = ''
   /** Until when no job is due, unless the balances change. */
@@ -55,11 +51,10 @@ export class JobProbe implements WorkProbe {
   /** If the limits admitted no claim when last asked: until when, on the monotonic clock. A change sets the time to 0. */
   #refusal: { untilMs: number } | null = null
 
-  constructor(queue: TakenQueue, waiter: Waiter, signal: AbortSignal) {
+  constructor(queue: SourceQueue, waiter: Waiter, signal: AbortSignal) {
     this.#queue = queue
     this.#waiter = waiter
     this.#signal = signal
-    this.#entries = `${queue.path}/${layouts.ENTRIES_DIRECTORY}`
   }
 
   /** Reports no work on an error, so that a temporarily revoked permission fails only the worker at the head of the wait queue. */
@@ -69,9 +64,10 @@ export class JobProbe implements WorkProbe {
   }
 
   async untilWorkIsPossible(left: Promise<void>): Promise<boolean> {
-    const { zk } = this.#queue
+    const { home } = this.#queue
+    const { zk } = home
     while (this.#isQuiet) {
-      const entries = await watchBacklog(zk, this.#entries, this.#signal).catch(() => null)
+      const entries = await watchBacklog(home, this.#signal).catch(() => null)
       if (entries?.value.size !== 0) return false
       // Read again from time to time, because servers drop the event while an ACL hides the directory.
       if (await settlesWithin(zk, recheckIntervalMs(zk), [left, entries.changed], this.#signal)) return true
@@ -81,41 +77,45 @@ export class JobProbe implements WorkProbe {
 
   /** Lists the queue only if a job is due, or a balance has changed. A job that is put, claimed and finished changes neither balance. */
   async #poll(): Promise<boolean> {
-    const { zk, path, terms } = this.#queue
+    const { home, terms } = this.#queue
+    const { zk, paths } = home
     const signal = this.#signal
     if (this.#refusal !== null && (zk.runtime.clock.monotonicMs() < this.#refusal.untilMs || (await this.#isAtLimit()))) {
-      retainQueueView(zk, this.#entries)
+      retainQueueView(home)
       return false
     }
     const statOf = async (directory: string) =>
       (await retryInSession(zk, signal, () => zk.exists(directory))) ?? { numChildren: 0, cversion: 0 }
-    const entries = await statOf(this.#entries)
+    const entries = await statOf(paths.entries)
     this.#isQuiet = entries.numChildren === 0 && entries.cversion === (this.#cversion ?? entries.cversion)
     this.#cversion = entries.cversion
     if (entries.numChildren === 0) {
       this.#dueMs = 0
       return false
     }
-    retainQueueView(zk, this.#entries)
-    const taken = await statOf(`${path}/${layouts.CLAIMS_DIRECTORY}`)
+    retainQueueView(home)
+    const taken = await statOf(paths.claims)
     const unclaimedCount = entries.numChildren - taken.numChildren
     const balances = `${unclaimedCount} ${entries.cversion - taken.cversion}`
     if (zk.runtime.clock.nowMs() < this.#dueMs && balances === this.#balances) return false
-    const [backlog, claims] = await readListing(zk, path, signal)
-    const { jobs, nextMs } = chooseFromListing(this.#queue, [backlog, claims], terms.of(1, null))
+    const listing = await readListing(home, signal)
+    const { jobs, nextMs } = chooseFromListing(this.#queue, listing, terms.of(1, null))
     this.#balances = balances
     // Cache the due time only if the listing agrees with the Stats' child counts: a job may have been claimed between the reads.
     this.#dueMs =
-      jobs.length === 0 && backlog.size - (claims?.length ?? 0) === unclaimedCount ? Math.min(nextMs, terms.nextMs) : 0
+      jobs.length === 0 && listing.index.size - (listing.claims?.length ?? 0) === unclaimedCount
+        ? Math.min(nextMs, terms.nextMs)
+        : 0
     return jobs.length > 0 && !(await this.#isAtLimit())
   }
 
   async #isAtLimit(): Promise<boolean> {
-    const { zk, limits } = this.#queue
+    const { home, limits } = this.#queue
     this.#refusal = null
     const admission = await limits.admit(this.#signal, this.#waiter)
     if (admission?.count !== 0) return false
-    const refusal = (this.#refusal = { untilMs: zk.runtime.clock.monotonicMs() + admission.waitMs })
+    const refusal = { untilMs: home.zk.runtime.clock.monotonicMs() + admission.waitMs }
+    this.#refusal = refusal
     void admission.changed.then(() => (refusal.untilMs = 0))
     return true
   }

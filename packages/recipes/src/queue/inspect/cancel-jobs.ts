@@ -21,6 +21,7 @@ import { retryAcrossSessions } from '../../session/retry.ts'
 import { WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
 import { JobWriter } from '../put/job-writer.ts'
 import type { QueueExtension } from '../queue-extension.ts'
+import type { QueuePaths } from '../queue-paths.ts'
 import { withFreedQuota } from '../quota-reserve.ts'
 
 /** Selects jobs to cancel: one by its id or by the path that `put` returned, or all with a deduplication key. */
@@ -35,6 +36,7 @@ export interface CancelOptions extends WaitOptions {
 interface QueueLocation {
   readonly zk: ZooKeeper
   readonly path: string
+  readonly paths: QueuePaths
   readonly extension: QueueExtension
 }
 
@@ -64,7 +66,7 @@ export async function cancelJobs(
   // Track the jobs by their names, so that a later job with the same key is not cancelled.
   const findAgain = async (): Promise<layouts.JobName[]> =>
     (await Promise.all(wanted.map((entry) => presentEntry(queue, entry, signal)))).filter((entry) => entry !== null)
-  return await WriteOutcomeTracker.reported(entriesOf(queue), async (changes) => {
+  return await WriteOutcomeTracker.reported(queue.paths.entries, async (changes) => {
     for (let entries = wanted; ; entries = await findAgain()) {
       const outcomes = []
       for (const { name } of entries) {
@@ -87,7 +89,7 @@ export async function endDelay(
   signal: AbortSignal,
 ): Promise<boolean> {
   if (job === null) return false
-  return await WriteOutcomeTracker.reported(entriesOf(queue), async (changes) => {
+  return await WriteOutcomeTracker.reported(queue.paths.entries, async (changes) => {
     for (;;) {
       const entry = await findEntry(queue, job, 'runNow', signal)
       const nowMs = Math.floor(queue.zk.runtime.clock.nowMs())
@@ -115,7 +117,7 @@ export async function findEntry(
   // The id of one of kazoo's jobs is its whole name.
   const entries = (await lookUp(queue, 'id', job, signal)).filter(({ name }) => layouts.jobIdOf(name) === job)
   if (entries.length <= 1) return entries[0] ?? null
-  const paths = entries.map(({ name }) => `${entriesOf(queue)}/${name}`).sort()
+  const paths = entries.map(({ name }) => queue.paths.job(name)).sort()
   throw new ZooKeeperError(
     'BAD_ARGUMENTS',
     `several copies of a job have the id ${job}, so name one by its path: ${paths.join(', ')}`,
@@ -135,9 +137,9 @@ export async function findByKey(
 
 /** The job that a path names, or null for an id. Throws for any other text. */
 function entryAt(queue: QueueLocation, job: string, call: string): layouts.JobName | null {
-  const named = job.startsWith('/') && parentPathOf(job) === entriesOf(queue) ? layouts.parseJobName(nodeNameOf(job)) : null
+  const named = job.startsWith('/') && parentPathOf(job) === queue.paths.entries ? layouts.parseJobName(nodeNameOf(job)) : null
   if (named !== null || layouts.isJobId(job)) return named
-  const forms = `a job's id, or the path that put has returned, below ${entriesOf(queue)}${call === 'runNow' ? '' : ', or { deduplicationKey }'}`
+  const forms = `a job's id, or the path that put has returned, below ${queue.paths.entries}${call === 'runNow' ? '' : ', or { deduplicationKey }'}`
   throw new ZooKeeperError('BAD_ARGUMENTS', `${call} needs ${forms}, and got ${JSON.stringify(job)}`)
 }
 
@@ -174,7 +176,7 @@ async function lookUp(
   text: string,
   signal: AbortSignal,
 ): Promise<layouts.JobName[]> {
-  await retryAcrossSessions(queue.zk, signal, () => queue.zk.sync(entriesOf(queue)))
+  await retryAcrossSessions(queue.zk, signal, () => queue.zk.sync(queue.paths.entries))
   const [names = []] = await queue.extension.ask({ kind: 'find', by, texts: [text] }, signal)
   return names.flatMap((name) => layouts.parseJobName(name) ?? [])
 }
@@ -188,7 +190,7 @@ async function copyOf(
   signal: AbortSignal,
 ): Promise<TransactionOperation | null> {
   const zk = queue.zk
-  const path = `${entriesOf(queue)}/${entry.name}`
+  const path = queue.paths.job(entry.name)
   const [node, own] = await Promise.all([
     readNode(zk, path, signal),
     retryAcrossSessions(zk, signal, () => lastingAcl(zk, path)).catch((error: unknown) =>
@@ -203,7 +205,7 @@ async function copyOf(
   const attempts = entry.attempts + Math.max(0, layouts.claimCountOf(node.stat))
   return {
     type: 'create',
-    path: `${entriesOf(queue)}/${layouts.retryName({ firstName, attempts: 0, retryAtMs: 0 }, attempts, dueMs)}`,
+    path: `${queue.paths.entries}/${layouts.retryName({ firstName, attempts: 0, retryAtMs: 0 }, attempts, dueMs)}`,
     data: node.isNull ? null : node.data,
     acl: hasHiddenPasswords(own) ? queue.acl : own,
   }
@@ -211,14 +213,12 @@ async function copyOf(
 
 /** Deletes a job and its claim together, so that no worker can take it in between. Returns false if either is missing. */
 async function deleteWithClaim(
-  { zk, path }: JobLocation,
+  { zk, paths }: JobLocation,
   name: string,
   changes: WriteOutcomeTracker,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const operations = [layouts.CLAIMS_DIRECTORY, layouts.ENTRIES_DIRECTORY].map(
-    (directory) => ({ type: 'delete', path: `${path}/${directory}/${name}` }) as const,
-  )
+  const operations = [paths.claim(name), paths.job(name)].map((path) => ({ type: 'delete', path }) as const)
   try {
     await retryAcrossSessions(zk, signal, () => changes.track(zk.multi(operations, { retry: retries.none, signal })))
     return true
@@ -236,7 +236,7 @@ export async function removeUnclaimed(
   signal: AbortSignal,
 ): Promise<'deleted' | 'claimed' | 'missing'> {
   const { zk, path, acl } = queue
-  const claims = `${path}/${layouts.CLAIMS_DIRECTORY}`
+  const { claims } = queue.paths
   const within = (node: string, inner: readonly TransactionOperation[] = []): TransactionOperation[] => [
     { type: 'create', path: node, acl },
     ...inner,
@@ -248,7 +248,7 @@ export async function removeUnclaimed(
   const rest = removals.flatMap(({ more }) => more)
   for (;;) {
     const operations: TransactionOperation[] = [
-      ...removals.map(({ name, version = -1 }) => ({ type: 'delete', path: `${entriesOf(queue)}/${name}`, version }) as const),
+      ...removals.map(({ name, version = -1 }) => ({ type: 'delete', path: queue.paths.job(name), version }) as const),
       // A missing directory exists only during the transaction, so it needs no quota of its own, and its ACL does not matter.
       ...(queue.hasClaimsDirectory ? claiming : within(claims)),
       ...rest,
@@ -271,8 +271,4 @@ export async function removeUnclaimed(
       queue.hasClaimsDirectory = isAtDirectory
     }
   }
-}
-
-function entriesOf({ path }: QueueLocation): string {
-  return `${path}/${layouts.ENTRIES_DIRECTORY}`
 }

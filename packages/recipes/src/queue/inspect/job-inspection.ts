@@ -3,7 +3,7 @@
 import { isZooKeeperError } from '@tskeeper/client'
 import * as layouts from '@tskeeper/protocol/layouts'
 import { releaseLeaseOnDispose } from '../../lock/lease.ts'
-import { childPath, readNode } from '../../nodes/directory.ts'
+import { readNode } from '../../nodes/directory.ts'
 import { unlessAborted, type WaitOptions, withRecipeTimeout } from '../../session/cancellation.ts'
 import { retryAcrossSessions } from '../../session/retry.ts'
 import { type Failure, failureReasonPath, readFailure, sweepFailureReasons } from '../failure-reasons.ts'
@@ -60,16 +60,16 @@ type FailedJobOf<T> = TypedFailedJob<Job<T, Uint8Array>>
 const FAILURES_MAX = 1_000
 
 export async function countJobs<T>(queue: JobQueue<T>, signal: AbortSignal): Promise<JobCounts> {
-  const { zk, path } = queue
+  const { zk, paths } = queue
   const nowMs = zk.runtime.clock.nowMs()
   const [{ oldest, eldest, waiting, running, delayed }, failed] = await Promise.all([
     queue.extension.ask({ kind: 'count', nowMs, isRankTime: queue.isRankTime }, signal),
-    new QueueExtension(zk, `${path}/${layouts.DEAD_LETTER_DIRECTORY}`).ask({ kind: 'size' }, signal),
+    new QueueExtension(queue.home.failed).ask({ kind: 'size' }, signal),
   ])
   const read = async (entry: layouts.JobName): Promise<{ readonly entry: layouts.JobName; readonly ctime: number }[]> => {
-    const stat = await retryAcrossSessions(zk, signal, () =>
-      zk.exists(childPath(`${path}/${layouts.ENTRIES_DIRECTORY}`, entry.name)),
-    ).catch((error: unknown) => (isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error)))
+    const stat = await retryAcrossSessions(zk, signal, () => zk.exists(paths.job(entry.name))).catch((error: unknown) =>
+      isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error),
+    )
     // A worker may have finished the job meanwhile.
     return stat === null ? [] : [{ entry, ctime: stat.ctime }]
   }
@@ -89,12 +89,12 @@ export async function findJob<T>(
   job: NonNullable<JobSelector>,
   signal: AbortSignal,
 ): Promise<FoundJob<Job<T, Uint8Array>> | null> {
-  const { zk, path } = queue
+  const { zk, paths } = queue
   const failed = new JobQueue(...queue.failed)
   const find = (where: JobQueue<T> | JobQueue): Promise<layouts.JobName | null> => {
     if (typeof job !== 'string') return findByKey(where, where === failed ? 'last key' : 'key', job.deduplicationKey, signal)
     // A path names the job only in its own directory.
-    const isFailedPath = job.startsWith(`${failed.path}/${layouts.ENTRIES_DIRECTORY}/`)
+    const isFailedPath = job.startsWith(`${failed.paths.entries}/`)
     return findEntry(
       where,
       job.startsWith('/') && isFailedPath !== (where === failed) ? layouts.jobIdOf(job) : job,
@@ -106,9 +106,9 @@ export async function findJob<T>(
   for (let misses = 0; misses < 2;) {
     const entry = await find(queue)
     if (entry !== null) {
-      const claim = await retryAcrossSessions(zk, signal, () =>
-        zk.exists(`${path}/${layouts.CLAIMS_DIRECTORY}/${entry.name}`),
-      ).catch((error: unknown) => isZooKeeperError(error, 'NO_AUTH') || Promise.reject(error))
+      const claim = await retryAcrossSessions(zk, signal, () => zk.exists(paths.claim(entry.name))).catch(
+        (error: unknown) => isZooKeeperError(error, 'NO_AUTH') || Promise.reject(error),
+      )
       const state = jobStateOf(claim !== null, queue.dueMs(entry), zk.runtime.clock.nowMs())
       const listed = await readListedJob(queue, state, entry, signal)
       if (listed !== null) return Object.assign(listed, { state })
@@ -160,7 +160,7 @@ async function readJobs<T>(
 
 export async function readFailedJob(failed: JobQueue, name: layouts.JobName): Promise<FailedJob | null> {
   const { zk } = failed
-  const path = childPath(`${failed.path}/${layouts.ENTRIES_DIRECTORY}`, name.name)
+  const path = failed.paths.job(name.name)
   const node = await readNode(zk, path, null)
   if (node === null) return null
   const ending =

@@ -8,6 +8,7 @@ import { nodeNameOf, readNode } from '../../nodes/directory.ts'
 import { withRecipeTimeout } from '../../session/cancellation.ts'
 import { retryAcrossSessions } from '../../session/retry.ts'
 import type { Job, JobQueue } from '../job-queue.ts'
+import type { QueuePaths } from '../queue-paths.ts'
 
 /** The states of the jobs in a queue, as `jobCounts` counts them. Failed jobs are in a queue of their own. */
 export type JobState = 'waiting' | 'delayed' | 'running'
@@ -104,7 +105,7 @@ export function stepsOf(zk: ZooKeeper, what: string, signal: AbortSignal | undef
 
 /** The jobs in a state, a few at a time. It leaves out those that are put after its start, so it ends however fast they come. */
 export async function* pagesOf<T>(
-  { zk, path, extension, isRankTime }: JobQueue<T>,
+  { zk, paths, extension, isRankTime }: JobQueue<T>,
   state: queues.JobQuery<'page'>['state'],
   first: string | null,
   step: Steps,
@@ -120,7 +121,7 @@ export async function* pagesOf<T>(
     const zxidMax = page.zxid === null ? zxid : null
     for (let start = 0; start < entries.length; start += size) {
       const part = entries.slice(start, start + size)
-      yield zxidMax === null ? part : await step((signal) => createdUntil(zk, path, part, zxidMax, signal))
+      yield zxidMax === null ? part : await step((signal) => createdUntil(zk, paths, part, zxidMax, signal))
     }
     ;({ next: after, zxid } = page)
   } while (after !== null)
@@ -129,13 +130,13 @@ export async function* pagesOf<T>(
 /** Also leaves out the jobs whose ACL hides when they were created. */
 async function createdUntil(
   zk: ZooKeeper,
-  queue: string,
+  paths: QueuePaths,
   entries: layouts.JobName[],
   zxid: number,
   signal: AbortSignal,
 ): Promise<layouts.JobName[]> {
   const statOf = ({ name }: layouts.JobName) =>
-    retryAcrossSessions(zk, signal, () => zk.exists(`${queue}/${layouts.ENTRIES_DIRECTORY}/${name}`)).catch((error: unknown) =>
+    retryAcrossSessions(zk, signal, () => zk.exists(paths.job(name))).catch((error: unknown) =>
       isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error),
     )
   const stats = await Promise.all(entries.map(statOf))
@@ -153,16 +154,13 @@ export async function readListedJob<T>(
   entry: layouts.JobName,
   signal: AbortSignal,
 ): Promise<ListedJob<Job<T, Uint8Array>> | null> {
-  const path = `${queue.path}/${layouts.ENTRIES_DIRECTORY}/${entry.name}`
+  const path = queue.paths.job(entry.name)
   /** Undefined if the node's ACL hides it. */
   const read = (path: string): Promise<NodeValue | null | undefined> =>
     readNode(queue.zk, path, signal).catch((error: unknown) =>
       isZooKeeperError(error, 'NO_AUTH') ? undefined : Promise.reject(error),
     )
-  const [node, claim] = await Promise.all([
-    read(path),
-    state === 'running' ? read(`${queue.path}/${layouts.CLAIMS_DIRECTORY}/${entry.name}`) : undefined,
-  ])
+  const [node, claim] = await Promise.all([read(path), state === 'running' ? read(queue.paths.claim(entry.name)) : undefined])
   if (node === null || claim === null) return null
   const dueMs = queue.dueMs(entry)
   const job = {

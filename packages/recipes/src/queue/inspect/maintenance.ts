@@ -22,6 +22,7 @@ import { WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
 import { failureReasonPath } from '../failure-reasons.ts'
 import { JobQueue } from '../job-queue.ts'
 import { hasQueueParts } from '../parent-of-queues.ts'
+import { QueuePaths } from '../queue-paths.ts'
 import { settingAcl } from '../queue-setting.ts'
 import { type JobLocation, type Removal, removeUnclaimed } from './cancel-jobs.ts'
 import { readFailedJob } from './job-inspection.ts'
@@ -64,13 +65,13 @@ async function summaryOf<T>(queue: JobQueue<T>, signal: AbortSignal): Promise<qu
 }
 
 async function cancelAll<T>(queue: JobQueue<T>, step: Steps, progress: Progress): Promise<void> {
-  const { zk, path, extension } = queue
+  const { zk, paths, extension } = queue
   // A job that runs during the question was not asked about, so it stays even if it is released.
   let running: ReadonlySet<string> = new Set()
   const confirm = async (): Promise<void> => {
     const query = { kind: 'count', nowMs: 0, isRankTime: false } as const
     const [claims, { waiting, delayed }] = await step((signal) =>
-      Promise.all([listDirectory(zk, `${path}/${layouts.CLAIMS_DIRECTORY}`, signal), extension.ask(query, signal)]),
+      Promise.all([listDirectory(zk, paths.claims, signal), extension.ask(query, signal)]),
     )
     running = new Set(claims)
     if (waiting + delayed > 0) await progress.confirm(waiting + delayed)
@@ -78,7 +79,7 @@ async function cancelAll<T>(queue: JobQueue<T>, step: Steps, progress: Progress)
   for await (const page of afterFirst(pagesOf(queue, 'all', null, step, NAMES_PAGE), confirm)) {
     const removals = page.flatMap(({ name }) => (running.has(name) ? [] : { name, more: [] }))
     await forEach(await removeInBatches(queue.jobs, removals, step, progress), async (name) => {
-      if (await queue.cancel(`${entriesOf(queue)}/${name}`, undefined)) progress.onChanged(layouts.jobIdOf(name))
+      if (await queue.cancel(queue.paths.job(name), undefined)) progress.onChanged(layouts.jobIdOf(name))
     })
   }
 }
@@ -116,7 +117,7 @@ async function changeFailed<T>(
     pagesOf(failed, 'all', null, step, action === 'discard' ? NAMES_PAGE : COPIED_JOBS),
     confirm,
   )) {
-    const removals = await step((signal) => removalsOf(failed, page, action === 'requeue' ? entriesOf(queue) : null, signal))
+    const removals = await step((signal) => removalsOf(failed, page, action === 'requeue' ? queue.paths.entries : null, signal))
     const refused = await removeInBatches(
       failed.jobs,
       removals.filter((removal) => removal !== null),
@@ -144,28 +145,26 @@ async function* afterFirst(
 async function findFailed(failed: JobQueue, word: string, takesFirst: boolean, signal: AbortSignal): Promise<string | undefined> {
   const [names = []] = await failed.extension.ask({ kind: 'find', by: 'id', texts: [layouts.jobIdOf(word)] }, signal)
   const entries = names.flatMap((name) => layouts.parseJobName(name) ?? []).sort(layouts.compareJobs)
-  const paths = entries
-    .map(({ name }) => `${entriesOf(failed)}/${name}`)
-    .filter((path) => [path, layouts.jobIdOf(path)].includes(word))
+  const paths = entries.map(({ name }) => failed.paths.job(name)).filter((path) => [path, layouts.jobIdOf(path)].includes(word))
   if (paths.length <= 1 || takesFirst) return paths[0] && nodeNameOf(paths[0])
   throw new ZooKeeperError('BAD_ARGUMENTS', [`Several failed jobs have the id ${word}:`, ...paths].join('\n  '))
 }
 
 /** For each failed job, what deletes it and its reason, and copies it into `target` if given. Null for a job that needs a claim. */
 async function removalsOf(
-  { zk, path }: JobQueue,
+  { zk, path, paths }: JobQueue,
   jobs: readonly layouts.JobName[],
   target: string | null,
   signal: AbortSignal,
 ): Promise<(Removal | null)[]> {
-  const entries = entriesOf({ path })
+  const { entries } = paths
   const statOf = (node: string) =>
     unless(
       ['NO_AUTH'],
       retryAcrossSessions(zk, signal, () => zk.exists(node)),
     )
   const [reasons, own, hasTarget] = await Promise.all([
-    statOf(`${path}/reasons`),
+    statOf(paths.reasons),
     statOf(entries),
     target === null || ensureDirectoryLike(zk, target, entries, signal),
   ])
@@ -196,7 +195,7 @@ async function removeInBatches(
   progress: Progress,
 ): Promise<string[]> {
   const { zk } = queue
-  const entries = entriesOf(queue)
+  const entries = queue.paths.entries
   const batches = [] as Removal[][]
   const refused = [] as string[]
   const operationBytes = OPERATION_BYTES + encodeText(zk.chroot + entries).length
@@ -245,7 +244,7 @@ async function ensureDirectoryLike(zk: ZooKeeper, path: string, model: string, s
  * first creates a claim node there, which would otherwise create the directory with the open ACL.
  */
 async function protectClaimsDirectory(zk: ZooKeeper, queue: string, signal: AbortSignal): Promise<void> {
-  const claims = `${queue}/${layouts.CLAIMS_DIRECTORY}`
+  const { claims } = new QueuePaths(queue)
   const marker = `${claims}/_tskeeper_command_0x${BigInt.asUintN(64, zk.sessionId).toString(16)}`
   const [acl, stat] = await Promise.all([settingAcl(zk, queue, OPEN_ACL, signal), zk.exists(claims)])
   await createEphemeral(zk, { path: marker, data: '', acl: acl ?? OPEN_ACL }, signal)
@@ -259,8 +258,4 @@ async function protectClaimsDirectory(zk: ZooKeeper, queue: string, signal: Abor
 
 function unless<T>(codes: readonly ZooKeeperError['code'][], result: Promise<T>): Promise<T | null> {
   return result.catch((error: unknown) => (isZooKeeperError(error) && codes.includes(error.code) ? null : Promise.reject(error)))
-}
-
-function entriesOf({ path }: { readonly path: string }): string {
-  return `${path}/${layouts.ENTRIES_DIRECTORY}`
 }

@@ -1,116 +1,110 @@
-// The steps of a call whose servers have the extension for queues: the member says which jobs are free, and the leader claims them.
+// The steps of a call whose servers have the extension for queues. A *look* asks the member which jobs are free, and the leader claims them.
 
 import { isZooKeeperError, TransactionError } from '@tskeeper/client'
-import { type HeldJob } from '@tskeeper/client/internal/recipe-hooks'
-import * as layouts from '@tskeeper/protocol/layouts'
-import * as queues from '@tskeeper/protocol/queues'
+import type { HeldJob } from '@tskeeper/client/internal/recipe-hooks'
+import type * as queues from '@tskeeper/protocol/queues'
 import { recheckIntervalMs } from '../../session/background-loop.ts'
-import { unlessAborted } from '../../session/cancellation.ts'
-import type { Chooser, NamedClaims, TakenQueue } from '../fallback/named-claims.ts'
-import { isQuotaNearlyFull } from '../quota-reserve.ts'
 import type { JobClaims } from '../take/job-claims.ts'
-import type { ExtensionState, Finding, Step, WorkerSlots } from '../take/take-states.ts'
-import type { WaitQueuePlace } from './member-wait-queue.ts'
+import type { SourceQueue } from '../take/source-queue.ts'
+import type { Finding, Step, WorkerSlots } from '../take/take-states.ts'
+import { LeaderClaims } from './leader-claims.ts'
+import type { LookOutcome, WaitingCall } from './member-wait-queue.ts'
 
 type Outlook = queues.Outlook
 
-const NO_CHOICE: queues.Choice = { jobs: [], deferred: [], nextMs: Number.POSITIVE_INFINITY }
-
+/** In each step, `waiting` is null for a call that does not wait. */
 export class LeaderRoute {
-  readonly #queue: TakenQueue
-  readonly #claimer: JobClaims
-  readonly #named: NamedClaims
+  readonly #queue: SourceQueue
+  readonly #claims: JobClaims
+  readonly #leader: LeaderClaims
   /** The member's last answer. */
   #outlook: Outlook | null = null
 
-  constructor(queue: TakenQueue, claimer: JobClaims, named: NamedClaims) {
+  constructor(queue: SourceQueue, claims: JobClaims) {
     this.#queue = queue
-    this.#claimer = claimer
-    this.#named = named
+    this.#claims = claims
+    this.#leader = new LeaderClaims(queue, claims)
   }
 
-  /** `place` is null for a call that does not wait. */
-  step(state: ExtensionState, slots: WorkerSlots, place: WaitQueuePlace | null, signal: AbortSignal): Promise<Step> {
-    if (state === 'claiming') return this.#claim(slots, place, signal)
-    if (state === 'asking') return this.#ask(slots, place, signal)
-    if (state === 'creating') return this.#create(signal)
-    if (state === 'waiting') return this.#wait(place, signal)
-    const { extension } = this.#queue
-    const choose: Chooser = async (wanted) => {
-      const terms = { ...wanted, count: Math.min(wanted.count, extension.batchMax) }
-      return { ...NO_CHOICE, ...(await extension.read<Outlook>({ kind: 'look', terms, mark: null, waits: false }, signal)) }
-    }
-    return this.#named.claim(choose, slots, null, signal)
-  }
-
-  async #ask(slots: WorkerSlots, place: WaitQueuePlace | null, signal: AbortSignal): Promise<Step> {
+  async ask(slots: WorkerSlots, waiting: WaitingCall | null, signal: AbortSignal): Promise<Step> {
     const terms = this.#queue.terms.of(this.#countOf(slots), slots.isolation)
-    place?.listen()
-    const outlook = await this.#queue.extension.read<Outlook>({ kind: 'look', terms, mark: null, waits: place !== null }, signal)
-    return { finding: this.#note(outlook, slots, place) }
+    waiting?.beforeLook()
+    const outlook = await this.#queue.extension.read<Outlook>(
+      { kind: 'look', terms, mark: null, waits: waiting !== null },
+      signal,
+    )
+    waiting?.afterLook(outcomeOf(outlook, 0))
+    const finding = this.#note(outlook, slots)
+    return { finding: finding === 'missing' && waiting === null ? 'none' : finding }
   }
 
-  async #create(signal: AbortSignal): Promise<Step> {
-    // Near a quota, the directories would use what other workers need for their claims.
-    if (isQuotaNearlyFull(await unlessAborted(signal, this.#claimer.remainingQuota()))) return { finding: 'no space' }
-    await this.#queue.directories.create(layouts.ENTRIES_DIRECTORY, signal)
-    return { finding: 'again' }
-  }
-
-  async #wait(place: WaitQueuePlace | null, signal: AbortSignal): Promise<Step> {
-    const { zk, terms } = this.#queue
+  async wait(waiting: WaitingCall | null, signal: AbortSignal): Promise<Step> {
+    const { home, terms } = this.#queue
+    const skippedMs = Math.max(1, terms.nextMs - home.zk.runtime.clock.nowMs())
     // Look again from time to time, because a change of an ACL wakes nobody.
-    const delayMs = Math.min(recheckIntervalMs(zk), Math.max(1, terms.nextMs - zk.runtime.clock.nowMs()))
-    return { finding: (await place?.wait(delayMs, signal)) ? 'free' : 'again' }
+    const waker = await waiting?.wait(Math.min(recheckIntervalMs(home.zk), skippedMs), signal)
+    return { finding: waker === 'member' ? 'free' : 'again' }
   }
 
-  async #claim(slots: WorkerSlots, place: WaitQueuePlace | null, signal: AbortSignal): Promise<Step> {
-    const { extension } = this.#queue
-    const { isolation } = slots
+  async claim(slots: WorkerSlots, waiting: WaitingCall | null, signal: AbortSignal): Promise<Step> {
+    const { extension, directories } = this.#queue
     const known = this.#outlook
-    if (known?.hasClaimsDirectory === false) await this.#queue.directories.prepareClaims(signal)
-    const count = this.#countOf(slots)
-    const risks = isolation === null ? [] : (known?.jobs ?? []).slice(0, count).map(({ risk }) => risk)
-    const accepted = risks.filter((risk) => risk !== 0 && isolation?.reserve(risk))
-    const terms = this.#queue.terms.of(count, isolation, accepted)
+    if (known?.hasClaimsDirectory === false) await directories.prepareClaims(signal)
+    const terms = this.#termsOfClaim(slots, known)
     let outlook: Outlook | null = null
     const look = async (mark: string): Promise<readonly HeldJob[]> => {
-      place?.listen()
-      const reading = await extension.readOnce<Outlook>({ kind: 'look', terms, mark, waits: place !== null })
+      waiting?.beforeLook()
+      const reading = await extension.readOnce<Outlook>({ kind: 'look', terms, mark, waits: waiting !== null })
       if (reading === null || reading === 'building') return []
       outlook = reading.answer
       return reading.held
     }
     try {
-      const { entries, wonCount } = await this.#claimer.claimFromLeader(terms, look, signal)
-      const finding = this.#note(outlook, slots, place)
-      // With a claim, the look has not joined the wait queue.
-      if (wonCount > 0 && place !== null) place.mayHaveJoined = false
-      const held = await this.#claimer.stillHeld(entries, signal)
-      if (held.length > 0) return { finding: finding === 'free' ? finding : 'last', entries: held }
+      const { jobs, wonCount } = await this.#leader.claim(terms, look, signal)
+      waiting?.afterLook(outcomeOf(outlook, wonCount))
+      const finding = this.#note(outlook, slots)
+      const held = await this.#claims.stillHeld(jobs, signal)
+      if (held.length > 0) return { finding: finding === 'free' ? finding : 'last', jobs: held }
       return { finding: wonCount > 0 ? 'again' : finding }
     } catch (error) {
       if (!(error instanceof TransactionError) && !isZooKeeperError(error, 'MARSHALLING_ERROR')) throw error
-      this.#note(outlook, slots, place)
+      waiting?.afterLook(outcomeOf(outlook, 0))
+      this.#note(outlook, slots)
+      // The marker fails with BAD_VERSION if the leader has no index, and with BAD_ARGUMENTS while it builds one.
       if (error.code === 'BAD_VERSION') extension.noteRefusal()
       return { finding: error.code === 'BAD_ARGUMENTS' || error.code === 'BAD_VERSION' ? 'again' : 'refused' }
     }
   }
 
-  #note(outlook: Outlook | null, { isolation }: WorkerSlots, place: WaitQueuePlace | null): Finding {
+  /** Reserves room for the risky jobs that the last look has shown, and accepts only those. */
+  #termsOfClaim(slots: WorkerSlots, known: Outlook | null): queues.WorkerTerms {
+    const { isolation } = slots
+    const count = this.#countOf(slots)
+    const risks = isolation === null || known === null ? [] : known.jobs.slice(0, count).map(({ risk }) => risk)
+    const accepted = risks.filter((risk) => risk !== 0 && isolation?.reserve(risk))
+    return this.#queue.terms.of(count, isolation, accepted)
+  }
+
+  #note(outlook: Outlook | null, { isolation }: WorkerSlots): Finding {
     this.#outlook = outlook
-    if (place !== null) place.mayHaveJoined = outlook?.isMissing === false && outlook.jobs.length + outlook.deferred.length === 0
     if (outlook === null) return 'again'
     const { jobs, deferred, size, hasInvalidLimits } = outlook
     this.#queue.terms.backlogSize = size
     isolation?.noteDeferred(deferred)
     this.#queue.limits.noteValidity(!hasInvalidLimits)
-    if (place !== null) place.seesMore = jobs.length > 0
-    if (place !== null && outlook.isMissing) return 'missing'
-    return jobs.length > 0 ? 'free' : deferred.length > 0 ? 'deferred' : 'none'
+    if (outlook.isMissing) return 'missing'
+    if (jobs.length > 0) return 'free'
+    return deferred.length > 0 ? 'deferred' : 'none'
   }
 
   #countOf({ free }: WorkerSlots): number {
     return Math.min(free, this.#queue.extension.batchMax)
   }
+}
+
+/** A look joins the member's wait queue only if its worker has got no job, and would get none. */
+function outcomeOf(outlook: Outlook | null, wonCount: number): LookOutcome {
+  if (outlook === null) return 'has not joined'
+  if (outlook.jobs.length > 0) return 'saw free jobs'
+  return outlook.isMissing || outlook.deferred.length > 0 || wonCount > 0 ? 'has not joined' : 'may have joined'
 }

@@ -7,11 +7,12 @@
 import { isZooKeeperError, TransactionError, type TransactionOperation, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { rules } from '@tskeeper/protocol/basics'
-import * as layouts from '@tskeeper/protocol/layouts'
 import * as queues from '@tskeeper/protocol/queues'
 import { ensureDirectory, rootClientOf } from '../../nodes/directory.ts'
 import { isQuotaOrMemoryError, isSessionExpiredError, isTransientError } from '../../session/retry.ts'
 import { QueueExtension } from '../queue-extension.ts'
+import { ClientState, QueueHome } from '../queue-home.ts'
+import { QueuePaths } from '../queue-paths.ts'
 import { admitAttachedPuts } from '../quota-reserve.ts'
 import { creationOf, JobWriter, LOSSES_MAX, type NewJob, SMALL_DATA_BYTES } from './job-writer.ts'
 
@@ -62,9 +63,6 @@ const RACES_COUNTED_MAX = 3
 const MISSES_MAX = 10
 /** The operations that guard a queue's keys: the check of the receipt, the fence and the marker. */
 const GUARDS_PER_QUEUE = 3
-
-/** Clients that look keys up themselves fail each other's transactions, so each makes one at a time. */
-const turnOfClient = new WeakMap<ZooKeeper, Promise<unknown>>()
 
 export class AttachedWrites {
   /** Why the last commit has failed, if it was not for the job's own nodes or for the connection. */
@@ -146,8 +144,9 @@ export class AttachedWrites {
       }
     }
     if (byLeader.size === keyed.size) return await attempt()
-    const turn = Promise.allSettled([turnOfClient.get(rootClientOf(zk))]).then(attempt)
-    turnOfClient.set(rootClientOf(zk), turn)
+    const client = ClientState.of(zk)
+    const turn = Promise.allSettled([client.keyedAcknowledgement]).then(attempt)
+    client.keyedAcknowledgement = turn
     return await turn
   }
 
@@ -162,7 +161,7 @@ export class AttachedWrites {
       const receipt = await writer.receipt(entries[0]?.acl ?? [])
       const { keysVersion, present } = await writer.readKeys(entries, byLeader.has(queue), deleted)
       guards.set({ type: 'check', path: receipt, version: -1 }, queue)
-      guards.set({ type: 'set', path: `${queue}/${layouts.RECEIPTS_DIRECTORY}`, data: '', version: keysVersion }, queue)
+      guards.set({ type: 'set', path: new QueuePaths(queue).receipts, data: '', version: keysVersion }, queue)
       for (const key of present.keys()) taken.add(`${queue} ${key}`)
     }
     await Promise.all([...keyed].map(prepare))
@@ -189,7 +188,7 @@ export class AttachedWrites {
 
   /** Prepares the next try after a queue's guard has failed, or throws if none can succeed. */
   async #afterGuard(queue: string, failed: TransactionOperation, error: unknown, failures: number): Promise<void> {
-    const extension = new QueueExtension(this.#zk, queue)
+    const extension = new QueueExtension(new QueueHome(this.#zk, queue))
     const isMarker = failed.path === entriesOf(queue)
     if (isZooKeeperError(error, 'NO_NODE')) JobWriter.of(this.#zk, queue).forgetReceipt(failed.path)
     else if (isMarker && isZooKeeperError(error, 'BAD_VERSION')) extension.noteRefusal()
@@ -220,5 +219,5 @@ function isPut(write: Write): write is AttachedPut {
 }
 
 function entriesOf(queue: string): string {
-  return `${queue}/${layouts.ENTRIES_DIRECTORY}`
+  return new QueuePaths(queue).entries
 }

@@ -44,6 +44,7 @@ import { markMaybeApplied } from '../../session/write-outcome-tracker.ts'
 import { BACKLOG_TESTED_MAX, warnIfQueueTooLong } from '../fallback/backlog-cache.ts'
 import { ClientWaitQueue, type Waiter } from '../fallback/client-wait-queue.ts'
 import { QueueExtension } from '../queue-extension.ts'
+import { QueueHome } from '../queue-home.ts'
 import { nodeQuotaAboveReserve, quotaErrorForPut, remainingNodeQuota } from '../quota-reserve.ts'
 
 /** A new job. */
@@ -138,16 +139,16 @@ export class JobWriter {
   private constructor(zk: ZooKeeper, path: string) {
     this.#zk = zk
     this.#path = path
-    this.#entries = `${path}/${layouts.ENTRIES_DIRECTORY}`
-    this.#receipts = `${path}/${layouts.RECEIPTS_DIRECTORY}`
+    const home = new QueueHome(zk, path)
+    this.#entries = home.paths.entries
+    this.#receipts = home.paths.receipts
     this.#waitQueue = new ClientWaitQueue(zk, this.#receipts)
-    this.#extension = new QueueExtension(zk, path)
+    this.#extension = new QueueExtension(home)
   }
 
   /** Returns the client's writer for a queue. All queue objects for the path share it, so there is only one receipt. */
   static of(zk: ZooKeeper, path: string): JobWriter {
-    const writers = writersOfClient.get(rootClientOf(zk)) ?? new Map<string, JobWriter>()
-    writersOfClient.set(rootClientOf(zk), writers)
+    const writers = writersOfClient.getOrInsertComputed(rootClientOf(zk), () => new Map())
     // A writer returns paths relative to its client's chroot, so clients from `zk.at()` share a writer only if their chroots are equal.
     const key = `${zk.chroot}/${path}`
     const writer = writers.get(key) ?? new JobWriter(zk, path)

@@ -11,8 +11,8 @@ import { isZooKeeperError, type Stat, type ZooKeeper } from '@tskeeper/client'
 import { WITHOUT_PINS_OPTION } from '@tskeeper/client/internal/recipe-hooks'
 import * as layouts from '@tskeeper/protocol/layouts'
 import type { UnknownOptionHints } from '../../argument-rules.ts'
-import { rootClientOf } from '../../nodes/directory.ts'
 import { retryAcrossSessions, retryInSession } from '../../session/retry.ts'
+import type { QueueHome } from '../queue-home.ts'
 
 /** Other libraries set these for each job or worker. */
 export const QUEUE_OPTION_HINTS: UnknownOptionHints = {
@@ -24,8 +24,6 @@ export const QUEUE_OPTION_HINTS: UnknownOptionHints = {
 /** The most jobs that a client counts in memory. Beyond that, it forgets the least recently claimed. */
 const REMEMBERED_MAX = 1_000
 
-const countsOfClient = new WeakMap<ZooKeeper, Map<string, number>>()
-
 /** One claim of a job. */
 export interface JobAttempt {
   /** The claims under the job's present name, including this one. */
@@ -35,23 +33,22 @@ export interface JobAttempt {
 }
 
 /** The number of attempts at a job that ended without a result, for example because the job crashed its process. */
-export async function interruptionsOf(zk: ZooKeeper, queue: string, name: string, signal: AbortSignal): Promise<number> {
+export async function interruptionsOf({ zk, paths }: QueueHome, name: string, signal: AbortSignal): Promise<number> {
   // Ignore NO_AUTH here, because the claim that follows will report it.
-  const statOf = (directory: string) =>
-    retryAcrossSessions(zk, signal, () => zk.exists(`${queue}/${directory}/${name}`)).catch((error: unknown) =>
+  const statOf = (path: string) =>
+    retryAcrossSessions(zk, signal, () => zk.exists(path)).catch((error: unknown) =>
       isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error),
     )
-  const stat = await statOf(layouts.ENTRIES_DIRECTORY)
+  const stat = await statOf(paths.job(name))
   if (stat === null || layouts.claimCountOf(stat) <= 0) return 0
   // Check for a live claim: the counted attempt may be another worker's running one, not an interruption.
-  const [claim, entry] = await Promise.all([statOf(layouts.CLAIMS_DIRECTORY), statOf(layouts.ENTRIES_DIRECTORY)])
+  const [claim, entry] = await Promise.all([statOf(paths.claim(name)), statOf(paths.job(name))])
   return claim === null && entry !== null ? layouts.claimCountOf(entry) : 0
 }
 
 /** Counts a claim. `stat` is the job's Stat after the claim. `isCounted` says whether the claim created the temporary child. */
-export function countJobAttempt(zk: ZooKeeper, path: string, stat: Stat, isCounted: boolean): JobAttempt {
-  const counts = countsOfClient.get(rootClientOf(zk)) ?? new Map<string, number>()
-  countsOfClient.set(rootClientOf(zk), counts)
+export function countJobAttempt({ zk, client }: QueueHome, path: string, stat: Stat, isCounted: boolean): JobAttempt {
+  const counts = client.attemptCounts
   // Building the key costs more than the rest, and most clients never count in memory.
   const key = isCounted && counts.size === 0 ? '' : `${stat.czxid}${path}`
   const before = counts.get(key) ?? 0

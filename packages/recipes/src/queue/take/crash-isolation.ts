@@ -12,18 +12,11 @@
 // All this is decided before the claim, because a claim counts as an attempt even while its job only waits for its turn. The worker
 // reserves room for a kind of job, its `Risk`, and says in its terms which kinds it accepts or defers.
 
-import type { Acl, ZooKeeper } from '@tskeeper/client'
+import type { ZooKeeper } from '@tskeeper/client'
 import * as queues from '@tskeeper/protocol/queues'
-import { rootClientOf } from '../../nodes/directory.ts'
 
 /** Without `timeoutMs`, a job that has run this long no longer keeps others waiting, because it may never end. */
 const BLOCKING_MS_MAX = 300_000
-
-export interface QueueSettings {
-  readonly path: string
-  readonly acl: readonly Acl[]
-  readonly attemptsMax: number
-}
 
 const { interrupted: INTERRUPTED, last: LAST, suspect: SUSPECT } = queues.Risk
 const RISKS = [LAST, INTERRUPTED, INTERRUPTED + SUSPECT, INTERRUPTED + SUSPECT + LAST]
@@ -35,16 +28,14 @@ interface Job {
 }
 
 /** What all workers of a client share. */
-interface ClientJobs {
+export class RiskyJobs {
   /** The interrupted jobs that the client claims or runs. */
-  readonly interrupted: Set<Job>
+  readonly interrupted: Set<Job> = new Set()
   /** The wake-up calls of the workers that have deferred a job, the longest waiting first. */
-  readonly waiting: Map<CrashIsolation, () => void>
+  readonly waiting: Map<CrashIsolation, () => void> = new Map()
   /** How many suspects have succeeded, and in which session. */
-  cleared: { readonly sessionId: bigint; readonly count: number }
+  cleared: { readonly sessionId: bigint; readonly count: number } = { sessionId: 0n, count: 0 }
 }
-
-const jobsOfClient = new WeakMap<ZooKeeper, ClientJobs>()
 
 function has(risk: number, part: number): boolean {
   return (risk & part) !== 0
@@ -59,20 +50,18 @@ export class CrashIsolation {
   readonly #zk: ZooKeeper
   readonly #attemptsMax: number
   readonly #blockingMsMax: number
-  readonly #client: ClientJobs
+  readonly #client: RiskyJobs
   #reserved: Job[] = []
   /** The running jobs that have a risk. */
   readonly #running = new Map<object, Job>()
   /** Whether an interrupted job waits for its turn. */
   #hasDeferred = false
 
-  constructor(zk: ZooKeeper, { attemptsMax }: QueueSettings, hasTimeLimit: boolean) {
+  constructor(zk: ZooKeeper, client: RiskyJobs, attemptsMax: number, hasTimeLimit: boolean) {
     this.#zk = zk
     this.#attemptsMax = attemptsMax
     this.#blockingMsMax = hasTimeLimit ? Number.POSITIVE_INFINITY : BLOCKING_MS_MAX
-    const cleared = { sessionId: 0n, count: 0 }
-    this.#client = jobsOfClient.get(rootClientOf(zk)) ?? { interrupted: new Set(), waiting: new Map(), cleared }
-    jobsOfClient.set(rootClientOf(zk), this.#client)
+    this.#client = client
   }
 
   /** The risks that conflict with a job of this client. Such jobs wait, and later ones overtake them. */
@@ -87,9 +76,12 @@ export class CrashIsolation {
 
   /** Returns whether a job with this risk may be claimed now, and then keeps its room until `start` or `withdraw`. */
   reserve(risk: number): boolean {
-    if (!this.#defers(risk)) return this.#reserved.push(this.#newJob(risk)) > 0
-    this.#hasDeferred ||= has(risk, INTERRUPTED)
-    return false
+    if (this.#defers(risk)) {
+      this.#hasDeferred ||= has(risk, INTERRUPTED)
+      return false
+    }
+    this.#reserved.push(this.#newJob(risk))
+    return true
   }
 
   /** Records that a claimed job runs. */

@@ -75,8 +75,11 @@ export function giveBackDelayOf(error: unknown): number | null {
 export function isAbortBy(error: unknown, signal: AbortSignal | undefined): boolean {
   if (signal?.aborted !== true) return false
   return inspected(() => {
-    for (let depth = 0, cause = error; depth < CAUSES_MAX && cause !== undefined; depth++, cause = Object(cause).cause)
+    let cause = error
+    for (let depth = 0; depth < CAUSES_MAX && cause !== undefined; depth++) {
       if (cause === signal.reason || Object(cause).name === 'AbortError') return true
+      cause = Object(cause).cause
+    }
     return false
   }, false)
 }

@@ -2,33 +2,29 @@
 // call gives them up.
 
 import type { Acl, ZooKeeper } from '@tskeeper/client'
-import * as layouts from '@tskeeper/protocol/layouts'
-import { ensureDirectory, makeContainerCollectable, rootClientOf } from '../../nodes/directory.ts'
+import { ensureDirectory, makeContainerCollectable } from '../../nodes/directory.ts'
 import { unlessAborted } from '../../session/cancellation.ts'
-
-/** The creations in progress, by path on the server and ACL. A client's concurrent calls share them. */
-const creationsOfClient = new WeakMap<ZooKeeper, Map<string, Promise<unknown>>>()
+import type { QueueHome } from '../queue-home.ts'
 
 export class QueueDirectories {
   /** Resolves when the last `prepareClaims` has settled, and is null from then on. */
   prepared: Promise<unknown> | null = null
   readonly #zk: ZooKeeper
-  readonly #queue: string
+  readonly #home: QueueHome
   readonly #acl: readonly Acl[]
   /** The containers that this queue may have created since it last claimed a job. */
   readonly #unused = new Set<string>()
 
-  constructor(zk: ZooKeeper, queue: string, acl: readonly Acl[]) {
-    this.#zk = zk
-    this.#queue = queue
+  constructor(home: QueueHome, acl: readonly Acl[]) {
+    this.#zk = home.zk
+    this.#home = home
     this.#acl = acl
   }
 
   /** The directory may still be missing afterwards, if the call that was creating it was cancelled. */
-  async create(name: string, signal: AbortSignal): Promise<void> {
+  async create(path: string, signal: AbortSignal): Promise<void> {
     const zk = this.#zk
-    const path = `${this.#queue}/${name}`
-    const creations = creationsOfClient.getOrInsertComputed(rootClientOf(zk), () => new Map())
+    const { creations } = this.#home.shared
     const create = (key: string): Promise<unknown> => {
       this.#unused.add(path)
       return ensureDirectory(zk, path, this.#acl, signal)
@@ -40,7 +36,7 @@ export class QueueDirectories {
 
   /** If the creation fails, the claim that follows reports the cause. */
   prepareClaims(signal: AbortSignal): Promise<void> {
-    const preparing = this.create(layouts.CLAIMS_DIRECTORY, signal).catch(() => signal.throwIfAborted())
+    const preparing = this.create(this.#home.paths.claims, signal).catch(() => signal.throwIfAborted())
     const prepared: Promise<unknown> = Promise.allSettled([preparing]).then(
       () => this.prepared === prepared && (this.prepared = null),
     )

@@ -1,23 +1,27 @@
 // Waits for a queue's jobs and claims them, for `take`, `poll` and `process`. It runs the states of `take-states.ts`.
 
-import { isZooKeeperError } from '@tskeeper/client'
+import type { ZooKeeper } from '@tskeeper/client'
 import { warn } from '@tskeeper/client/internal/warning-logger'
+import * as queues from '@tskeeper/protocol/queues'
 import { unlessAborted } from '../../session/cancellation.ts'
-import { backOffUntilConnected, isQuotaOrMemoryError, isSessionExpiredError, untilConnected } from '../../session/retry.ts'
+import { backOffUntilConnected, untilConnected } from '../../session/retry.ts'
 import type { QueueListing } from '../fallback/backlog-cache.ts'
+import type { ClaimTransactions } from '../fallback/claim-transactions.ts'
 import { ListingRoute } from '../fallback/listing-route.ts'
-import { NamedClaims, type TakenQueue } from '../fallback/named-claims.ts'
+import { NamedClaims } from '../fallback/named-claims.ts'
 import { LeaderRoute } from '../leader/leader-route.ts'
-import { WaitQueuePlace } from '../leader/member-wait-queue.ts'
-import { QuotaStandstill } from '../quota-reserve.ts'
+import { WaitingCall } from '../leader/member-wait-queue.ts'
+import { isQuotaNearlyFull, QuotaStandstill } from '../quota-reserve.ts'
 import type { JobClaims } from './job-claims.ts'
+import type { SourceQueue } from './source-queue.ts'
 import {
+  findingOf,
+  isJoiningState,
   isWaitingState,
   nextState,
   type Step,
   stateOnRoute,
   type TakeState,
-  usesExtension,
   type WorkerSlots,
 } from './take-states.ts'
 import type { TakenEntry } from './taken-entry.ts'
@@ -32,78 +36,184 @@ const FRESH_MS = 1_000
 /** The capacity of `take` and `poll`. */
 export const ONE_SLOT: WorkerSlots = { free: 1, isolation: null }
 
+/** One call of `take` or `poll`. */
+interface Call {
+  readonly slots: WorkerSlots
+  readonly signal: AbortSignal
+  /** Null for a call that does not wait. */
+  readonly waiting: WaitingCall | null
+  state: TakeState
+  /** A listing that was sent before the call, for its first step. */
+  listing: Promise<QueueListing> | null
+  /** The claims since the call last waited. */
+  claimCount: number
+  /** How often it was short of quota. */
+  refusalCount: number
+  standstill: QuotaStandstill | null
+}
+
 export class TakeLoop {
-  readonly #queue: TakenQueue
+  readonly #zk: ZooKeeper
+  readonly #queue: SourceQueue
+  readonly #transactions: ClaimTransactions
+  readonly #named: NamedClaims
   readonly #leader: LeaderRoute
   readonly #listing: ListingRoute
+  /** Where the last call that got jobs would have gone on, and when. */
   #last: { readonly state: TakeState; readonly atMs: number } | null = null
 
-  constructor(queue: TakenQueue, claimer: JobClaims) {
-    const named = new NamedClaims(queue, claimer)
+  constructor(queue: SourceQueue, claims: JobClaims, transactions: ClaimTransactions) {
+    this.#zk = queue.home.zk
     this.#queue = queue
-    this.#leader = new LeaderRoute(queue, claimer, named)
-    this.#listing = new ListingRoute(queue, claimer, named)
+    this.#transactions = transactions
+    this.#named = new NamedClaims(queue, claims, transactions)
+    this.#leader = new LeaderRoute(queue, claims)
+    this.#listing = new ListingRoute(queue, transactions, this.#named)
   }
 
   /** Sends a listing of the queue before it returns. Null if `take` would not begin with one. */
   listAhead(signal: AbortSignal): Promise<QueueListing> | null {
-    const begins = this.#firstState() === 'alone' && this.#queue.zk.state === 'connected' && !signal.aborted
+    const begins = this.#firstState() === 'alone' && this.#zk.state === 'connected' && !signal.aborted
     return begins ? this.#listing.list(signal) : null
   }
 
-  /**
-   * Claims jobs. Returns none if crash isolation defers all due jobs, or if none is free and the call does not wait. Its first step
-   * may use the listing `ahead`.
-   */
+  /** Waits for jobs, and claims them. Returns none if crash isolation defers all due jobs. `listing` is the result of `listAhead`. */
   async take(
     slots: WorkerSlots,
     signal: AbortSignal,
-    { waits = true, ahead = null }: { readonly waits?: boolean; readonly ahead?: Promise<QueueListing> | null } = {},
+    listing: Promise<QueueListing> | null = null,
   ): Promise<readonly TakenEntry[]> {
-    const { zk, path, extension, terms, directories } = this.#queue
-    using place = waits ? new WaitQueuePlace(zk, path, terms.isRankTime) : null
-    let standstill: QuotaStandstill | undefined
-    let state = waits ? this.#firstState() : stateOnRoute(null, this.#hasExtension)
-    for (let misses = 0, refusals = 0, listing = ahead; ; listing = null) {
-      let step: Step = { finding: 'again' }
-      try {
-        if (state === 'short of quota') await backOffUntilConnected(zk, signal, Math.min(++refusals, REFUSALS_COUNTED_MAX))
-        if (state === 'claiming' && ++misses > MISSES_MAX) await extension.untilReady(misses - MISSES_MAX, signal)
-        if (state === 'waiting') misses = 0
-        if (zk.state !== 'connected') await untilConnected(zk, signal)
-        const freeing = slots.untilFree?.(signal)
-        if (freeing) await freeing
-        signal.throwIfAborted()
-        if (state !== 'short of quota') state = stateOnRoute(state, this.#hasExtension)
-        if (usesExtension(state)) step = await this.#leader.step(state, slots, place, signal)
-        else if (state !== 'short of quota') {
-          place?.leave()
-          step = await this.#listing.step(state, slots, listing, signal)
-        }
-      } catch (error) {
-        if (signal.aborted) directories.giveUp()
-        // A worker without room for the nodes of its wait polls instead. One that cannot claim goes on only while others free quota.
-        const isJoining = state === 'idle' || state === 'taking turns' || state === 'creating'
-        if (isQuotaOrMemoryError(error) && waits && !isJoining) {
-          if (await unlessAborted(signal, (standstill ??= new QuotaStandstill(zk, path)).isReached())) throw error
-          warn(`${path} has no space for a claim, so consumers wait: raise the limit, or delete nodes`, zk)
-        } else if (!isSessionExpiredError(error) || zk.state === 'expired') {
-          // Without rights, a worker would wait for ever, and look healthy. But one that has lost a race can claim without a turn.
-          if (isZooKeeperError(error, 'NO_AUTH') ? state !== 'taking turns' : !isJoining || !isQuotaOrMemoryError(error))
-            throw error
-        }
-        step = { finding: isSessionExpiredError(error) ? 'again' : 'no space' }
-      } finally {
-        if (step.entries === undefined) slots.isolation?.withdraw()
+    const { home, terms } = this.#queue
+    const callsOfClient = () => (terms.isRankTime ? home.shared.waitingByTime : home.shared.waitingByPriority)
+    using waiting = new WaitingCall(this.#zk, queues.waitQueuePathOf(home.paths.entries, terms.isRankTime), callsOfClient)
+    return await this.#run({
+      slots,
+      signal,
+      waiting,
+      state: this.#firstState(),
+      listing,
+      claimCount: 0,
+      refusalCount: 0,
+      standstill: null,
+    })
+  }
+
+  /** Claims a job if one is free. */
+  async poll(signal: AbortSignal): Promise<TakenEntry | null> {
+    const state = stateOnRoute(null, this.#hasExtension)
+    const [job] = await this.#run({
+      slots: ONE_SLOT,
+      signal,
+      waiting: null,
+      state,
+      listing: null,
+      claimCount: 0,
+      refusalCount: 0,
+      standstill: null,
+    })
+    return job ?? null
+  }
+
+  async #run(call: Call): Promise<readonly TakenEntry[]> {
+    for (;;) {
+      const { finding, jobs } = await this.#tryStep(call)
+      const next = nextState(call.state, finding, this.#hasExtension)
+      if (jobs !== undefined) {
+        this.#queue.directories.noteUsed()
+        this.#last = { state: next, atMs: this.#zk.runtime.clock.monotonicMs() }
+        return jobs
       }
-      if (step.entries !== undefined) directories.noteUsed()
-      const next = nextState(state, step.finding, this.#hasExtension)
-      if (step.entries !== undefined || step.finding === 'deferred' || (!waits && isWaitingState(next))) {
-        this.#last = step.entries === undefined ? null : { state: next, atMs: zk.runtime.clock.monotonicMs() }
-        return step.entries ?? []
+      const isPoll = call.waiting === null
+      if (finding === 'deferred' || (isPoll && isWaitingState(next))) {
+        this.#last = null
+        return []
       }
-      state = waits || next !== 'taking turns' ? next : 'alone'
+      call.state = isPoll && next === 'taking turns' ? 'alone' : next
+      call.listing = null
     }
+  }
+
+  async #tryStep(call: Call): Promise<Step> {
+    let step: Step | null = null
+    try {
+      // A busy worker awaits nothing here, so that its claim directly follows its acknowledgements.
+      const backoff = this.#backoffOf(call)
+      if (backoff !== null) await backoff
+      if (this.#zk.state !== 'connected') await untilConnected(this.#zk, call.signal)
+      const freeing = call.slots.untilFree?.(call.signal)
+      if (freeing) await freeing
+      call.signal.throwIfAborted()
+      step = await this.#step(call)
+      return step
+    } catch (error) {
+      return await this.#stepAfter(error, call)
+    } finally {
+      if (step?.jobs === undefined) call.slots.isolation?.withdraw()
+    }
+  }
+
+  #backoffOf(call: Call): Promise<void> | null {
+    if (call.state === 'short of quota') {
+      call.refusalCount += 1
+      return backOffUntilConnected(this.#zk, call.signal, Math.min(call.refusalCount, REFUSALS_COUNTED_MAX))
+    }
+    if (call.state === 'waiting') call.claimCount = 0
+    if (call.state !== 'claiming') return null
+    call.claimCount += 1
+    return call.claimCount > MISSES_MAX ? this.#queue.extension.untilReady(call.claimCount - MISSES_MAX, call.signal) : null
+  }
+
+  #step(call: Call): Promise<Step> | Step {
+    const { slots, waiting, signal } = call
+    // The connection may have moved to another kind of server.
+    if (call.state !== 'short of quota') call.state = stateOnRoute(call.state, this.#hasExtension)
+    switch (call.state) {
+      case 'short of quota':
+        return { finding: 'again' }
+      case 'creating':
+        return this.#create(signal)
+      case 'asking':
+        return this.#leader.ask(slots, waiting, signal)
+      case 'claiming':
+        return this.#leader.claim(slots, waiting, signal)
+      case 'waiting':
+        return this.#leader.wait(waiting, signal)
+      case 'naming':
+        return this.#named.claimMembersChoice(slots, signal)
+      case 'alone':
+      case 'idle':
+      case 'taking turns':
+      case 'paused':
+        waiting?.leave()
+        return this.#listing.step(call.state, slots, call.listing, signal)
+    }
+  }
+
+  async #create(signal: AbortSignal): Promise<Step> {
+    // Near a quota, the directories would use what other workers need for their claims.
+    if (isQuotaNearlyFull(await unlessAborted(signal, this.#transactions.remainingQuota()))) return { finding: 'no space' }
+    await this.#queue.directories.create(this.#queue.home.paths.entries, signal)
+    return { finding: 'again' }
+  }
+
+  /** Throws the error unless the call can go on. */
+  async #stepAfter(error: unknown, call: Call): Promise<Step> {
+    if (call.signal.aborted) this.#queue.directories.giveUp()
+    const finding = findingOf(error, call.state, this.#zk.state !== 'expired')
+    if (finding === null) throw error
+    const isClaimRefused = finding === 'no space' && !isJoiningState(call.state)
+    if (isClaimRefused && !(await this.#mayRoomComeBack(call))) throw error
+    return { finding }
+  }
+
+  /** A call without room for a claim goes on only while other workers free quota. */
+  async #mayRoomComeBack(call: Call): Promise<boolean> {
+    const path = this.#queue.home.paths.queue
+    if (call.waiting === null) return false
+    call.standstill ??= new QuotaStandstill(this.#zk, path)
+    if (await unlessAborted(call.signal, call.standstill.isReached())) return false
+    warn(`${path} has no space for a claim, so consumers wait: raise the limit, or delete nodes`, this.#zk)
+    return true
   }
 
   get #hasExtension(): boolean | null {
@@ -111,7 +221,8 @@ export class TakeLoop {
   }
 
   #firstState(): TakeState {
-    const isFresh = this.#last !== null && this.#queue.zk.runtime.clock.monotonicMs() - this.#last.atMs < FRESH_MS
-    return stateOnRoute(isFresh ? (this.#last?.state ?? null) : null, this.#hasExtension)
+    const last = this.#last
+    const isFresh = last !== null && this.#zk.runtime.clock.monotonicMs() - last.atMs < FRESH_MS
+    return stateOnRoute(isFresh ? last.state : null, this.#hasExtension)
   }
 }

@@ -16,6 +16,8 @@
 //
 // The first five use the servers' extension for queues, and the next four are the fallback.
 
+import { isZooKeeperError } from '@tskeeper/client'
+import { isQuotaOrMemoryError, isSessionExpiredError } from '../../session/retry.ts'
 import type { CrashIsolation } from './crash-isolation.ts'
 import type { TakenEntry } from './taken-entry.ts'
 
@@ -39,7 +41,7 @@ export type Finding = 'free' | 'last' | 'none' | 'missing' | 'deferred' | 'rival
 
 export interface Step {
   readonly finding: Finding
-  readonly entries?: readonly TakenEntry[]
+  readonly jobs?: readonly TakenEntry[]
 }
 
 /** A worker's current capacity for new jobs. */
@@ -66,6 +68,19 @@ const NEXT: Readonly<Record<TakeState, Partial<Record<Finding, TakeState>>>> = {
 /** `hasExtension` is whether the servers can claim for this call now, or null if the connection's member has not said so yet. */
 export function nextState(state: TakeState, finding: Finding, hasExtension: boolean | null): TakeState {
   return finding === 'no space' ? 'short of quota' : stateOnRoute(NEXT[state][finding] ?? null, hasExtension)
+}
+
+/** What a step's error means. Null if the call cannot go on. `mayRenew` is whether the client will get a new session. */
+export function findingOf(error: unknown, state: TakeState, mayRenew: boolean): 'again' | 'no space' | null {
+  if (isQuotaOrMemoryError(error)) return 'no space'
+  if (isSessionExpiredError(error)) return mayRenew ? 'again' : null
+  // Without rights, a worker would wait for ever, and look healthy. But one that has lost a race can claim without a turn.
+  return isZooKeeperError(error, 'NO_AUTH') && state === 'taking turns' ? 'no space' : null
+}
+
+/** Whether a call in this state creates nodes in order to wait. Without room for them, it polls instead. */
+export function isJoiningState(state: TakeState): boolean {
+  return state === 'idle' || state === 'taking turns' || state === 'creating'
 }
 
 /** The state itself if the servers still suit it, or else the first state for these servers. */

@@ -1,15 +1,7 @@
-import {
-  type Acl,
-  type DataInput,
-  isZooKeeperError,
-  OPEN_ACL,
-  type OperationOptions,
-  type TransactionOperation,
-  type ZooKeeper,
-  ZooKeeperError,
-} from '@tskeeper/client'
+// A job in a worker's hands, and the calls that end its attempt. `claim.ts` has the claim's states, and `job-end.ts` the transaction.
+
+import { isZooKeeperError, type TransactionOperation, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import * as checks from '@tskeeper/client/internal/argument-checks'
-import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
 import * as layouts from '@tskeeper/protocol/layouts'
 import * as queues from '@tskeeper/protocol/queues'
 import {
@@ -21,10 +13,7 @@ import {
   waitOptionsRule,
 } from '../../argument-rules.ts'
 import { leaseAsJson, makeOwnGetters } from '../../lock/lease.ts'
-import { NodeLease } from '../../lock/node-lease.ts'
-import { childPath, ensureDirectory, parentPathOf } from '../../nodes/directory.ts'
-import { hasHiddenPasswords, lastingAcl, nearestAcl } from '../../nodes/existing-acl.ts'
-import { GuardedEphemeralWrite } from '../../nodes/guarded-write.ts'
+import { parentPathOf } from '../../nodes/directory.ts'
 import {
   awaitCleanup,
   type CleanupOptions,
@@ -32,37 +21,16 @@ import {
   type WaitOptions,
   withCancellation,
 } from '../../session/cancellation.ts'
-import {
-  backOffUntilConnected,
-  isQuotaOrMemoryError,
-  isSessionExpiredError,
-  isTransientError,
-  retryInSession,
-} from '../../session/retry.ts'
-import { sessionStatus, untilDoneOrSessionMayHaveExpired } from '../../session/session-monitor.ts'
-import { markMaybeApplied, WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
-import type { ContenderNode } from '../../wait-queue/contender-node.ts'
-import { type Failure, failureReasonPath, maybeSweepFailureReasons } from '../failure-reasons.ts'
+import { isQuotaOrMemoryError } from '../../session/retry.ts'
+import { untilDoneOrSessionMayHaveExpired } from '../../session/session-monitor.ts'
+import { markMaybeApplied } from '../../session/write-outcome-tracker.ts'
+import { type Failure, failureReasonPath } from '../failure-reasons.ts'
 import { AttachedWrites, attachedPutOf, type QueueWithPut } from '../put/attached-writes.ts'
-import { hasQuotaForFailureReason, withFreedQuota } from '../quota-reserve.ts'
-import type { Acknowledgements } from './acknowledgements.ts'
+import { QueuePaths } from '../queue-paths.ts'
 import type { JobAttempt } from './attempts.ts'
-import type { QueueSettings } from './crash-isolation.ts'
-import type { WorkerTerms } from './worker-terms.ts'
-
-/** The queue of a job. */
-export interface SourceQueue extends QueueSettings {
-  readonly terms: WorkerTerms
-  readonly acknowledgements: Acknowledgements
-}
-
-/** The node that replaces a job after `retry`, `fail` or `requeue`. */
-interface Successor {
-  readonly path: string
-  readonly mode: 'persistent' | 'persistent-sequential'
-  /** The node that stores why the job failed. */
-  readonly reason?: { readonly path: string; readonly text: string }
-}
+import type { Claim } from './claim.ts'
+import { endJob, type SharedAttempt, type Successor } from './job-end.ts'
+import type { SourceQueue } from './source-queue.ts'
 
 type EndReason = 'acknowledging' | 'retrying' | 'failing' | 'requeuing'
 
@@ -130,17 +98,13 @@ export class TakenEntry implements AsyncDisposable {
   /** Why and when the job failed, for a job of the queue `failed`. Otherwise null. */
   readonly failure: Failure | null
   readonly #zk: ZooKeeper
-  readonly #node: ContenderNode
-  /** Null until it is needed. A lease costs more than a short job, which ends before anything could happen to its claim. */
-  #lease: NodeLease | null = null
-  /** The shared transaction of the acknowledgement, and whether it has succeeded. */
-  #sharing: Promise<void> | null = null
-  #isDeleted = false
+  readonly #claim: Claim
   #attached: AttachedWrites | null = null
   readonly #queue: SourceQueue
   readonly #name: layouts.JobName
   readonly #undoAttempt: JobAttempt['undo']
   readonly #takenMs: number
+  /** The calls that have tried to end the attempt. Each runs once, and at most one succeeds. */
   readonly #endings = new Map<EndReason, Promise<void>>()
 
   static {
@@ -155,7 +119,6 @@ export class TakenEntry implements AsyncDisposable {
         release: { rejects: { options: RELEASE } },
         giveBackUnseen: null,
         postpone: null,
-        guard: null,
         finish: null,
         attach: null,
         attachPut: null,
@@ -167,38 +130,28 @@ export class TakenEntry implements AsyncDisposable {
 
   /** @internal */
   constructor(
-    zk: ZooKeeper,
     queue: SourceQueue,
-    entry: Pick<TakenEntry, 'path' | 'data' | 'attempt' | 'failure'> &
+    job: Pick<TakenEntry, 'path' | 'data' | 'attempt' | 'failure'> &
       Pick<JobAttempt, 'undo'> & { readonly name: layouts.JobName; readonly ctimeMs: number },
-    claim: ContenderNode,
+    claim: Claim,
   ) {
-    this.#zk = zk
-    this.path = entry.path
-    this.data = entry.data
-    this.attempt = entry.attempt
-    this.firstDueMs = layouts.firstDueMs(entry.name, entry.ctimeMs, queue.terms.isRankTime)
-    this.failure = entry.failure
-    this.#name = entry.name
-    this.#undoAttempt = entry.undo
+    this.#zk = queue.home.zk
+    this.path = job.path
+    this.data = job.data
+    this.attempt = job.attempt
+    this.firstDueMs = layouts.firstDueMs(job.name, job.ctimeMs, queue.terms.isRankTime)
+    this.failure = job.failure
+    this.#name = job.name
+    this.#undoAttempt = job.undo
     this.#queue = queue
-    this.#node = claim
-    this.#takenMs = zk.runtime.clock.monotonicMs()
+    this.#claim = claim
+    this.#takenMs = this.#zk.runtime.clock.monotonicMs()
     TakenEntry.#addFields(this)
   }
 
-  get #claim(): NodeLease {
-    if (this.#lease === null) {
-      this.#lease = new NodeLease(this.#node)
-      if (this.#isDeleted) this.#noteDeleted()
-      else if (this.#sharing !== null) void this.#lease.deletedBy(this.#sharing)
-    }
-    return this.#lease
-  }
-
-  /** @internal Begins to watch the claim, unless the job has ended. */
-  guard(): void {
-    if (this.#sharing === null) void this.#claim
+  /** @internal */
+  get claim(): Claim {
+    return this.#claim
   }
 
   /** The job's id, which stays the same from `put` to `failed`. `cancel` and `tskeeper queue` take it. */
@@ -214,20 +167,9 @@ export class TakenEntry implements AsyncDisposable {
     return this.#claim.signal
   }
 
-  /** @internal The session that holds the claim. */
-  get sessionId(): bigint {
-    return this.#node.sessionId
-  }
-
   /** @internal How likely this attempt is to crash its worker: see `CrashIsolation`. */
   get risk(): number {
     return queues.riskOf(this.#name, this.attempt - this.#name.attempts - 1, this.#queue.attemptsMax)
-  }
-
-  /** @internal The same as `signal.aborted`, without the cost of creating the signal. */
-  get isOver(): boolean {
-    if (this.#lease === null && !this.#isDeleted && sessionStatus(this.#zk, this.sessionId) === 'alive') return false
-    return this.#claim.isOver
   }
 
   /**
@@ -235,7 +177,7 @@ export class TakenEntry implements AsyncDisposable {
    * stale worker.
    */
   get fencingToken(): bigint {
-    return this.#node.czxid
+    return this.#claim.node.czxid
   }
 
   /** @internal Whether the acknowledgement has attached writes, and why they were refused. */
@@ -273,7 +215,8 @@ export class TakenEntry implements AsyncDisposable {
       const message = `${call}: the job ${this.path} has ended, so nothing can commit with it: attach before the job's end`
       throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
     }
-    ;(this.#attached ??= new AttachedWrites(this.#zk, this.#queue.path)).add(writes)
+    this.#attached ??= new AttachedWrites(this.#zk, this.#queue.home.paths.queue)
+    this.#attached.add(writes)
   }
 
   /**
@@ -339,10 +282,8 @@ export class TakenEntry implements AsyncDisposable {
       const message = `${this.path} has not failed: requeue is for the entries of queue.failed, and retry for others`
       throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
     }
-    await this.#end('requeuing', options, {
-      path: `${parentPathOf(this.#queue.path)}/${layouts.ENTRIES_DIRECTORY}/${name}`,
-      mode: 'persistent',
-    })
+    const origin = new QueuePaths(parentPathOf(this.#queue.home.paths.queue))
+    await this.#end('requeuing', options, { path: origin.job(name), mode: 'persistent' })
   }
 
   /** @internal Like `retry`, but the attempt does not count. The job takes turns with others, because it may come back forever. */
@@ -350,7 +291,7 @@ export class TakenEntry implements AsyncDisposable {
     const { clock } = this.#zk.runtime
     this.#queue.terms.recordRepeat(this.#name, clock.monotonicMs() - this.#takenMs)
     const name = layouts.postponedName(this.#name, this.attempt - 1, clock.nowMs() + delayMs)
-    return this.#end('retrying', undefined, { path: childPath(parentPathOf(this.path), name), mode: 'persistent' })
+    return this.#end('retrying', undefined, { path: this.#queue.home.paths.job(name), mode: 'persistent' })
   }
 
   /** @internal Releases a claim that was never delivered to a caller, without counting it as an attempt. */
@@ -374,7 +315,7 @@ export class TakenEntry implements AsyncDisposable {
    * The attempt counts.
    */
   release(options?: CleanupOptions): Promise<void> {
-    const releasing = untilDoneOrSessionMayHaveExpired(this.#zk, this.#claim.sessionId, this.#release())
+    const releasing = untilDoneOrSessionMayHaveExpired(this.#zk, this.#claim.node.sessionId, this.#release())
     return awaitCleanup(this.#zk, `the release of ${this.path}`, options, releasing)
   }
 
@@ -394,11 +335,9 @@ export class TakenEntry implements AsyncDisposable {
     await this.#claim.release()
   }
 
-  /** Runs `acknowledge`, `retry` or `fail`. Each runs at most once, and only if none of the others has succeeded. */
+  /** Runs `acknowledge`, `retry`, `fail` or `requeue`. A repeated call gets the result of the first. */
   #end(endReason: EndReason, options: WaitOptions | undefined, successor: Successor | null): Promise<void> {
-    const ended =
-      this.#endings.get(endReason) ??
-      (this.#endings.size === 0 ? this.#endFirst(successor) : this.#replaceUnlessFinished(successor))
+    const ended = this.#endings.get(endReason) ?? this.#beginEnd(successor)
     this.#endings.set(endReason, ended)
     if (options === undefined) return ended
     return withCancellation(this.#zk, `${endReason} ${this.path}`, options, (signal) =>
@@ -408,206 +347,63 @@ export class TakenEntry implements AsyncDisposable {
     )
   }
 
-  async #replaceUnlessFinished(successor: Successor | null): Promise<void> {
-    if ((await Promise.allSettled(this.#endings.values())).some(({ status }) => status === 'fulfilled')) {
+  #beginEnd(successor: Successor | null): Promise<void> {
+    if (this.#endings.size > 0) return this.#endIfOthersFail(successor)
+    const onlyDeletes = successor === null && this.#attached === null && this.#reasonPath === null
+    const mayShare = onlyDeletes && this.#zk.state === 'connected' && !this.#claim.isOver
+    return mayShare ? this.#endWithOthers() : this.#endAlone(successor, 'none')
+  }
+
+  async #endIfOthersFail(successor: Successor | null): Promise<void> {
+    const outcomes = await Promise.allSettled(this.#endings.values())
+    if (outcomes.some(({ status }) => status === 'fulfilled')) {
       const message = `${this.path} is finished already: call only one of acknowledge, retry and fail`
       throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
     }
-    await this.#replace(successor)
+    await this.#endAlone(successor, 'none')
   }
 
-  #endFirst(successor: Successor | null): Promise<void> {
-    const mayShare =
-      successor === null &&
-      this.#attached === null &&
-      typeof this.failure?.reason !== 'string' &&
-      this.#zk.state === 'connected' &&
-      !this.isOver
-    if (!mayShare) return this.#replace(successor)
+  /** Shares a transaction with the other jobs that are done at this moment, and ends alone if that fails. */
+  #endWithOthers(): Promise<void> {
     let repeating: Promise<void> | undefined
-    const repeat = (isAmbiguous = false): Promise<void> => (repeating ??= this.#replace(null, { isAmbiguous }))
-    this.#sharing = this.#queue.acknowledgements.commit(this.#node.path, this.path, repeat)
-    void this.#lease?.deletedBy(this.#sharing)
-    return this.#sharing.then(
-      () => this.#noteDeleted(),
+    const repeat = (shared: SharedAttempt = 'refused'): Promise<void> => (repeating ??= this.#endAlone(null, shared))
+    const transaction = this.#queue.acknowledgements.commit(this.#claim.node.path, this.path, repeat)
+    return this.#claim.endWith(transaction).then(
+      () => this.#claim.noteEnded(),
       (refusal: unknown) => {
         if (!isZooKeeperError(refusal) || !refusal.mayHaveBeenApplied) return repeat()
-        return repeat(true).catch((error: unknown) => Promise.reject(markMaybeApplied(error, this.path)))
+        return repeat('in doubt').catch((error: unknown) => Promise.reject(markMaybeApplied(error, this.path)))
       },
     )
   }
 
-  #noteDeleted(): void {
-    this.#isDeleted = true
-    this.#lease?.noteDeleted()
-    void this.#lease?.release()
+  #endAlone(successor: Successor | null, shared: SharedAttempt): Promise<void> {
+    const attached = successor === null ? this.#attached : null
+    return endJob(this.#queue, { path: this.path, claim: this.#claim, reasonPath: this.#reasonPath, successor, attached }, shared)
   }
 
-  /**
-   * `earlier` describes a shared transaction that has failed. Its claim may be what the servers missed, and may have a successor by now.
-   */
-  #replace(successor: Successor | null, earlier: { readonly isAmbiguous: boolean } | null = null): Promise<void> {
-    return WriteOutcomeTracker.reported(this.path, (changes) => this.#commitWithRetries(successor, earlier, changes))
-  }
-
-  /** Deletes the claim and the job, and creates the job's successor, all in one transaction. */
-  async #commitWithRetries(
-    successor: Successor | null,
-    earlier: { readonly isAmbiguous: boolean } | null,
-    changes: WriteOutcomeTracker,
-  ): Promise<void> {
-    let hasReasons =
-      (successor?.reason !== undefined && (await hasQuotaForFailureReason(this.#zk, this.#queue.path))) ||
-      typeof this.failure?.reason === 'string'
-    /** A path in the transaction whose parent directory is missing. */
-    let pathWithoutParent: string | undefined
-    const { path: claimPath, sessionId, fencingToken } = this.#claim
-    const claim = new GuardedEphemeralWrite(this.#zk, { path: claimPath, sessionId, czxid: fencingToken }, earlier === null)
-    for (let failures = 1, isAmbiguous = earlier?.isAmbiguous === true; ; failures += 1) {
-      try {
-        const commit = async (): Promise<void> => {
-          if (pathWithoutParent !== undefined) await this.#createDirectory(pathWithoutParent)
-          await this.#commit(claim, successor, hasReasons, changes)
-        }
-        // A reason is given up before anything else is.
-        if (hasReasons && successor?.reason) await commit()
-        else await withFreedQuota(this.#zk, this.#queue.path, 'move an entry', { ownClaims: 1 }, commit)
-        break
-      } catch (error) {
-        const attached = successor === null ? this.#attached : null
-        if (attached?.refusal) throw error
-        const isMissing = isZooKeeperError(error, 'NO_NODE')
-        if (isMissing && error.path === claimPath) this.#claim.noteDeleted()
-        pathWithoutParent = isMissing ? [successor?.path, successor?.reason?.path].find((path) => path === error.path) : undefined
-        if (pathWithoutParent !== undefined) continue
-        // A missing job does not prove that the attached writes were made: the job may have been cancelled.
-        if (isAmbiguous && isMissing && attached === null && (await this.#isEntryGone())) break
-        isAmbiguous ||= isZooKeeperError(error) && error.mayHaveBeenApplied
-        if (isTransientError(error)) await backOffUntilConnected(this.#zk, null, failures)
-        // Retry without the nodes that store failure reasons: an ACL, a quota or the size limit may have rejected only those operations.
-        else if (hasReasons && !(isMissing && error.path === claimPath)) hasReasons = false
-        else throw isLoss(error) ? lost(this.path, isAmbiguous, error) : error
-      }
-    }
-    this.#noteDeleted()
-    if (successor?.reason !== undefined)
-      void maybeSweepFailureReasons(this.#zk, `${this.#queue.path}/${layouts.DEAD_LETTER_DIRECTORY}`)
-  }
-
-  async #commit(
-    claim: GuardedEphemeralWrite,
-    successor: Successor | null,
-    hasReasons: boolean,
-    changes: WriteOutcomeTracker,
-  ): Promise<void> {
-    const reason = hasReasons ? successor?.reason : undefined
-    const operations: TransactionOperation[] = [
-      { type: 'delete', path: this.#claim.path },
-      { type: 'delete', path: this.path },
-    ]
-    this.#checkClaim()
-    if (successor !== null) {
-      const [[data, options], leftover] = await Promise.all([
-        this.#copy(successor, reason),
-        reason && this.#zk.exists(reason.path),
-      ])
-      operations.push({ type: 'create', path: successor.path, data, ...options })
-      if (reason !== undefined && leftover !== null) operations.push({ type: 'delete', path: reason.path })
-      // The failure reason may quote the job's data, so its node gets the job's ACL.
-      if (reason !== undefined) operations.push({ type: 'create', path: reason.path, data: reason.text, acl: options.acl })
-    }
-    const ownReason = hasReasons ? failureReasonPath(this.#queue.path, this.#name) : null
-    const staysInQueue = successor !== null && parentPathOf(successor.path) === parentPathOf(this.path)
-    if (ownReason !== null && !staysInQueue) operations.push({ type: 'delete', path: ownReason })
-    const send = async (all: readonly TransactionOperation[]): Promise<void> => {
-      const commit = (once: OperationOptions): Promise<unknown> => expectingErrors(() => this.#zk.multi(all, once))
-      this.#checkClaim()
-      if (!(await claim.attempt((once) => changes.track(this.#claim.deletedBy(commit(once)))))) this.#throwLoss()
-    }
-    await (successor === null && this.#attached !== null ? this.#attached.commit(operations, send) : send(operations))
-  }
-
-  #throwLoss(): never {
-    this.#checkClaim()
-    throw new ZooKeeperError('NO_NODE', `${this.#claim.path} was deleted`, { path: this.#claim.path })
-  }
-
-  /**
-   * Reads the job's data and ACL from the server: the program may have modified `data`, and the producer's ACL may differ from
-   * ours.
-   */
-  async #copy(
-    { mode, path }: Successor,
-    reason: Successor['reason'],
-  ): Promise<[DataInput, { readonly mode: Successor['mode']; readonly acl: readonly Acl[] }]> {
-    const [{ data, isNull }, acl] = await Promise.all([this.#zk.get(this.path), this.#copyAcl(this.path, path, reason?.path)])
-    return [isNull ? null : data, { mode, acl }]
-  }
-
-  /**
-   * Creates the directory for a node. Without the option `acl`, it copies the ACL of the jobs' directory, so that the
-   * same clients may delete jobs.
-   */
-  async #createDirectory(path: string): Promise<void> {
-    const acl = this.#queue.acl === OPEN_ACL ? await this.#copyAcl(parentPathOf(this.path), path) : this.#queue.acl
-    await ensureDirectory(this.#zk, parentPathOf(path), acl, null)
-  }
-
-  /** Returns the ACL to pass when creating `targets`, so that they end up with the ACL of `path`. */
-  async #copyAcl(path: string, ...targets: readonly (string | undefined)[]): Promise<readonly Acl[]> {
-    const acl = await lastingAcl(this.#zk, path)
-    if (!hasHiddenPasswords(acl)) return acl
-    if (this.#queue.acl !== OPEN_ACL) return this.#queue.acl
-    // Detect ACL inheritance (`acl.inherit`): we created the claim node with the open ACL, so any other initial ACL was inherited.
-    const inherited = await Promise.all([
-      this.#zk.getAcl(this.#claim.path).then((claim) => (claim.stat.aversion === 0 ? claim.acl : null)),
-      ...targets.flatMap((target) => (target === undefined ? [] : nearestAcl(this.#zk, parentPathOf(target)))),
-    ])
-    if (inherited.every((other) => JSON.stringify(other) === JSON.stringify(acl))) return OPEN_ACL
-    const message = `the ACL of ${path} cannot be copied without the permission admin: give the queue the option acl`
-    throw new ZooKeeperError('NO_AUTH', message, { path })
+  /** The node with the reason of a failed job. Null if it has none. */
+  get #reasonPath(): string | null {
+    return typeof this.failure?.reason === 'string' ? failureReasonPath(this.#queue.home.paths.queue, this.#name) : null
   }
 
   #putBack(attempts: number, atMs: number): Successor {
     const name = layouts.retryName(this.#name, attempts, atMs)
-    return { path: childPath(parentPathOf(this.path), name), mode: 'persistent' }
+    return { path: this.#queue.home.paths.job(name), mode: 'persistent' }
   }
 
   #deadLetter(reason: unknown): Successor {
-    const failed = `${this.#queue.path}/${layouts.DEAD_LETTER_DIRECTORY}`
+    const { failed } = this.#queue.home.paths
     const { firstName } = this.#name
     return {
-      path: `${failed}/${layouts.ENTRIES_DIRECTORY}/${firstName}-${layouts.entryPrefix(0)}`,
+      path: failed.job(`${firstName}-${layouts.entryPrefix(0)}`),
       mode: 'persistent-sequential',
-      ...(reason !== undefined && { reason: { path: `${failed}/reasons/${firstName}`, text: failureReasonText(reason) } }),
+      ...(reason !== undefined && { reason: { path: `${failed.reasons}/${firstName}`, text: failureReasonText(reason) } }),
     }
-  }
-
-  /** Throws if the claim is known to be lost, because another client may then own a claim node with the same path. */
-  #checkClaim(): void {
-    const { sessionId } = this.#claim
-    if (this.#zk.sessionId !== sessionId) throw new ZooKeeperError('SESSION_EXPIRED', 'the session of the claim has expired')
-    const reason: unknown = this.isOver ? this.signal.reason : null
-    if (isZooKeeperError(reason, 'NO_NODE') || isZooKeeperError(reason, 'ABORTED')) throw reason
-  }
-
-  async #isEntryGone(): Promise<boolean> {
-    const stat = await retryInSession(this.#zk, null, () => this.#zk.exists(this.path))
-    // A node created after our claim is the same job, recreated by `requeue`. The original job is then gone.
-    return stat === null || stat.czxid > this.fencingToken
   }
 }
 
 /** The fields of a log line about a job. */
 export function logFieldsOf(path: string, error?: unknown): Record<string, unknown> {
   return { id: layouts.jobIdOf(path), path, ...(error !== undefined && { error }) }
-}
-
-function isLoss(error: unknown): boolean {
-  return isZooKeeperError(error, 'NO_NODE') || isZooKeeperError(error, 'ABORTED') || isSessionExpiredError(error)
-}
-
-function lost(path: string, mayHaveBeenApplied: boolean, cause: unknown): ZooKeeperError {
-  const message = `the claim of ${path} was lost: another consumer may take the entry, unless it was cancelled`
-  return new ZooKeeperError('SESSION_EXPIRED', message, { path, mayHaveBeenApplied, cause })
 }

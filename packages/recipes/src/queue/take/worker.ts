@@ -13,15 +13,15 @@ import { RANK_MAX } from '@tskeeper/protocol/layouts'
 import { failureReasonText, type Rule, rules } from '../../argument-rules.ts'
 import { nodeNameOf } from '../../nodes/directory.ts'
 import { handlerBackoffMs, repeatAcrossSessions } from '../../session/background-loop.ts'
-import { Cancellation, pause, unlessAborted, untilAborted } from '../../session/cancellation.ts'
+import { Cancellation, pause, settlesWithin, unlessAborted, untilAborted } from '../../session/cancellation.ts'
 import { combineAbortSignals, isCausedByAbort } from '../../session/lease-loss-signal.ts'
 import { isClientTerminated, isQuotaOrMemoryError, isSessionExpiredError } from '../../session/retry.ts'
 import { runWithTimeLimit, TIME_LIMIT_RULE } from '../../session/time-limit.ts'
 import type { QueueListing } from '../fallback/backlog-cache.ts'
-import { settlesWithin } from '../fallback/client-wait-queue.ts'
+import { ClientState } from '../queue-home.ts'
 import { mayBeAtCountQuota } from '../quota-reserve.ts'
 import { QUEUE_OPTION_HINTS } from './attempts.ts'
-import { CrashIsolation, type QueueSettings } from './crash-isolation.ts'
+import { CrashIsolation } from './crash-isolation.ts'
 import { giveBackDelayOf, isAbortBy } from './give-back-error.ts'
 import type { WorkerSlots } from './take-states.ts'
 import { FULL_TARGET_MS, logFieldsOf, type TakenEntry } from './taken-entry.ts'
@@ -88,20 +88,22 @@ export interface ProcessOptions {
 type JobState = 'running' | 'leaving' | 'finishing' | 'returning' | 'held'
 
 interface Slot {
-  readonly entry: TakenEntry
+  readonly job: TakenEntry
   state: JobState
 }
 
 /** The queue operations and settings that a worker uses. */
-interface Source<T> extends QueueSettings {
+interface Source<T> {
+  readonly path: string
+  readonly attemptsMax: number
   /** Sends a listing of the queue before it returns. Null if `take` would not begin with one. */
   list(signal: AbortSignal): Promise<QueueListing> | null
   /** Waits for jobs and claims them. Returns none if crash isolation requires running jobs to finish first. */
   take(slots: WorkerSlots, signal: AbortSignal, listing: Promise<QueueListing> | null): Promise<readonly TakenEntry[]>
   /** Releases a job without counting the attempt. Never rejects. */
-  giveBack(entry: TakenEntry): Promise<void>
+  giveBack(job: TakenEntry): Promise<void>
   /** Releases a job, and skips it for `delayMs`. */
-  passOver(entry: TakenEntry, delayMs: number, isCounted: boolean): Promise<void>
+  passOver(job: TakenEntry, delayMs: number, isCounted: boolean): Promise<void>
   /** Resolves when the queue has a `runningMax`. */
   untilMaximumIsSet(signal: AbortSignal): Promise<void>
   decode(data: Uint8Array): T
@@ -128,16 +130,16 @@ export const WORKER_OPTIONS_RULE: Rule = checks.endlessOptions<ProcessOptions>(
 )
 
 /** `signal` is an own property, because programs may spread the context. */
-function contextOf(entry: TakenEntry, signalOf: () => AbortSignal): JobContext {
-  const { id, path, attempt, firstDueMs, fencingToken } = entry
+function contextOf(job: TakenEntry, signalOf: () => AbortSignal): JobContext {
+  const { id, path, attempt, firstDueMs, fencingToken } = job
   return {
     id,
     path,
     attempt,
     firstDueMs,
     fencingToken,
-    attachPut: (queue, ...put) => entry.attachPut(queue, ...put),
-    attach: (...operations) => entry.attach(...operations),
+    attachPut: (queue, ...put) => job.attachPut(queue, ...put),
+    attach: (...operations) => job.attach(...operations),
     get signal() {
       return signalOf()
     },
@@ -159,7 +161,8 @@ export class Worker<T> implements WorkerSlots {
   readonly #counts: Record<JobState, number> = { running: 0, leaving: 0, finishing: 0, returning: 0, held: 0 }
   /** The listing that a finished job has sent ahead of its acknowledgement, for the loop's next claims. */
   #listing: Promise<QueueListing> | null = null
-  #onFreeSlot: () => void = () => {}
+  /** Resolves at the next end of a job. Null if nobody waits for that. */
+  #jobEnd: PromiseWithResolvers<void> | null = null
   #fatal: unknown = null
   /** The maximum number of jobs to start at once. It doubles as long as the handlers do not block the event loop. */
   #startsMax = 1
@@ -172,7 +175,9 @@ export class Worker<T> implements WorkerSlots {
     this.#handler = handler
     this.#options = options
     const isolates = Number.isFinite(source.attemptsMax) && source.attemptsMax > 1
-    this.isolation = isolates ? new CrashIsolation(zk, source, Number.isFinite(options.timeoutMs)) : null
+    this.isolation = isolates
+      ? new CrashIsolation(zk, ClientState.of(zk).riskyJobs, source.attemptsMax, Number.isFinite(options.timeoutMs))
+      : null
   }
 
   get free(): number {
@@ -209,15 +214,9 @@ export class Worker<T> implements WorkerSlots {
   async #startNext(signal: AbortSignal): Promise<boolean> {
     try {
       await this.untilFree(signal)
-      const entries = await this.#source.take(this, signal, this.#listing).finally(() => (this.#listing = null))
-      if (entries.length > 0) await this.#start(entries, signal)
-      else
-        await settlesWithin(
-          this.#zk,
-          RECHECK_MS,
-          [this.#untilJobEnds(), this.isolation?.untilTurn() ?? this.#untilJobEnds()],
-          signal,
-        )
+      const jobs = await this.#source.take(this, signal, this.#listing).finally(() => (this.#listing = null))
+      if (jobs.length > 0) await this.#start(jobs, signal)
+      else await this.#untilIsolationMayAllow(signal)
     } finally {
       this.isolation?.stopWaiting()
       this.isolation?.withdraw()
@@ -225,36 +224,50 @@ export class Worker<T> implements WorkerSlots {
     return true
   }
 
-  async #start(entries: readonly TakenEntry[], signal: AbortSignal): Promise<void> {
+  async #untilIsolationMayAllow(signal: AbortSignal): Promise<void> {
+    const events = this.isolation === null ? [this.#untilJobEnds()] : [this.#untilJobEnds(), this.isolation.untilTurn()]
+    await settlesWithin(this.#zk, RECHECK_MS, events, signal)
+  }
+
+  async #start(jobs: readonly TakenEntry[], signal: AbortSignal): Promise<void> {
     const { clock, timers } = this.#zk.runtime
     const beganMs = clock.monotonicMs()
     let turnMs = beganMs
-    for (const entry of entries) {
+    for (const job of jobs) {
       while (this.#freeSlots <= 0 && this.#counts.leaving > 0) await this.#untilJobEnds()
-      if (clock.monotonicMs() - turnMs > BLOCKING_MS) turnMs = await pause(this.#zk, 1, null).then(() => clock.monotonicMs())
-      void this.#runInSlot({ entry, state: 'running' }, signal)
+      if (clock.monotonicMs() - turnMs > BLOCKING_MS) {
+        await pause(this.#zk, 1, null)
+        turnMs = clock.monotonicMs()
+      }
+      void this.#runInSlot({ job, state: 'running' }, signal)
     }
     // Measure the blocking time in a timer, to include handlers that block only after an `await`. Leave out the time after the last
     // handler: on an overloaded machine every timer is late, and smaller batches would add to the load.
     if ((this.#options.concurrency ?? 1) > 1) {
       timers.after(0, () => {
         const endMs = this.#counts.running > 0 ? clock.monotonicMs() : this.#idleSinceMs
-        this.#startsMax = endMs - beganMs > BLOCKING_MS ? 1 : Math.max(this.#startsMax, 2 * entries.length)
+        this.#startsMax = endMs - beganMs > BLOCKING_MS ? 1 : Math.max(this.#startsMax, 2 * jobs.length)
       })
     }
   }
 
   #untilJobEnds(): Promise<void> {
-    return new Promise((resolve) => (this.#onFreeSlot = resolve))
+    this.#jobEnd = Promise.withResolvers()
+    return this.#jobEnd.promise
+  }
+
+  #onFreeSlot(): void {
+    this.#jobEnd?.resolve()
+    this.#jobEnd = null
   }
 
   /** Never rejects. */
   async #runInSlot(slot: Slot, signal: AbortSignal): Promise<void> {
-    const { entry } = slot
+    const { job } = slot
     this.#slots.add(slot)
     this.#counts.running += 1
-    const work = signal.aborted || entry.isOver ? this.#return(slot, this.#source.giveBack(entry)) : this.#work(slot, signal)
-    this.isolation?.start(entry)
+    const work = signal.aborted || job.claim.isOver ? this.#return(slot, this.#source.giveBack(job)) : this.#work(slot, signal)
+    this.isolation?.start(job)
     try {
       await work
     } catch (error) {
@@ -277,7 +290,7 @@ export class Worker<T> implements WorkerSlots {
   #free(slot: Slot): void {
     if (!this.#slots.delete(slot)) return
     this.#leaveState(slot)
-    this.isolation?.end(slot.entry, slot.state === 'finishing')
+    this.isolation?.end(slot.job, slot.state === 'finishing')
     this.#onFreeSlot()
   }
 
@@ -285,7 +298,7 @@ export class Worker<T> implements WorkerSlots {
   #freeIfSessionMayBeOver(slot: Slot): void {
     if (slot.state === 'running' || slot.state === 'held') return
     const zk = this.#zk
-    if (zk.isSuspect || zk.sessionId !== slot.entry.sessionId || isClientTerminated(zk)) this.#free(slot)
+    if (zk.isSuspect || zk.sessionId !== slot.job.claim.node.sessionId || isClientTerminated(zk)) this.#free(slot)
   }
 
   /** Records that `work` puts a job back. */
@@ -302,45 +315,45 @@ export class Worker<T> implements WorkerSlots {
   }
 
   async #work(slot: Slot, signal: AbortSignal): Promise<void> {
-    const { entry } = slot
-    let job: T
+    const { job } = slot
+    let decoded: T
     try {
-      job = this.#source.decode(entry.data)
+      decoded = this.#source.decode(job.data)
     } catch (error) {
-      const message = `the job ${entry.path} cannot be decoded, and moves to ${this.#source.path}/failed`
-      loggerOf(this.#zk).error(message, logFieldsOf(entry.path, error))
+      const message = `the job ${job.path} cannot be decoded, and moves to ${this.#source.path}/failed`
+      loggerOf(this.#zk).error(message, logFieldsOf(job.path, error))
       return this.#retry(slot, `the job cannot be decoded: ${failureReasonText(error)}`, null)
     }
     try {
-      await runWithTimeLimit(this.#zk, entry, this.#options.timeoutMs, (signalOf) =>
-        this.#handler(job, contextOf(entry, signalOf)),
+      await runWithTimeLimit(this.#zk, job.claim, this.#options.timeoutMs, (signalOf) =>
+        this.#handler(decoded, contextOf(job, signalOf)),
       )
     } catch (error) {
       return this.#afterFailure(slot, error)
     }
-    const isFirst = entry.attempt === 1 && entry.attached === null
+    const isFirst = job.attempt === 1 && job.attached === null
     // Await nothing before the acknowledgement is sent: the program may be about to close the client.
     if (isFirst && this.#freeSlots === 0 && this.#counts.leaving + this.#counts.finishing === 0)
       this.#listing ??= this.#source.list(signal)
-    const acknowledging = entry.finish()
+    const acknowledging = job.finish()
     this.#setState(slot, isFirst ? 'leaving' : 'finishing')
     if (isFirst || this.#freeSlots <= 0) this.#onFreeSlot()
     this.#freeIfSessionMayBeOver(slot)
     try {
       await acknowledging
     } catch (error) {
-      const refusal = entry.attached?.refusal
+      const refusal = job.attached?.refusal
       if (refusal === 'other') return await this.#afterFailure(slot, error)
-      if (refusal !== 'full') return await this.#afterRefusedAcknowledgement(entry, error)
-      const message = `the job ${entry.path} is done, but a queue has no room for its put, so it runs again`
-      warnOfIncident(this.#zk, 'full queue', message, logFieldsOf(entry.path, error))
-      await this.#return(slot, this.#putBack(slot, entry.postpone(FULL_TARGET_MS), FULL_TARGET_MS, false))
+      if (refusal !== 'full') return await this.#afterRefusedAcknowledgement(job, error)
+      const message = `the job ${job.path} is done, but a queue has no room for its put, so it runs again`
+      warnOfIncident(this.#zk, 'full queue', message, logFieldsOf(job.path, error))
+      await this.#return(slot, this.#putBack(slot, job.postpone(FULL_TARGET_MS), FULL_TARGET_MS, false))
     }
   }
 
   #afterFailure(slot: Slot, error: unknown): Promise<void> {
-    const { entry } = slot
-    const { path, attempt, signal } = entry
+    const { job } = slot
+    const { path, attempt, signal } = job
     const report = (next: string): void =>
       loggerOf(this.#zk).error(
         `attempt ${attempt} at a job of ${this.#source.path} failed: ${nodeNameOf(path)} ${next}`,
@@ -348,15 +361,14 @@ export class Worker<T> implements WorkerSlots {
       )
     if (signal.aborted) {
       if (!isCausedByAbort(error, signal)) report('has lost its claim, and returns to the queue unless it was cancelled')
-      return entry.release()
+      return job.release()
     }
     const wishedMs = giveBackDelayOf(error)
-    if (wishedMs !== null && wishedMs > 0)
-      return this.#return(slot, this.#putBack(slot, entry.postpone(wishedMs), wishedMs, false))
+    if (wishedMs !== null && wishedMs > 0) return this.#return(slot, this.#putBack(slot, job.postpone(wishedMs), wishedMs, false))
     const isShuttingDown = this.#options.signal?.aborted === true || this.#stop.signal.aborted
     if ((isShuttingDown && wishedMs === 0) || isAbortBy(error, this.#options.signal))
-      return this.#return(slot, this.#source.giveBack(entry))
-    const { delayMs, reportFault } = this.#backoff(entry, error)
+      return this.#return(slot, this.#source.giveBack(job))
+    const { delayMs, reportFault } = this.#backoff(job, error)
     const isLast = delayMs === null || attempt >= this.#source.attemptsMax
     report(isLast ? `moves to ${this.#source.path}/failed` : `runs again in ${Math.ceil(delayMs)} ms`)
     reportFault?.()
@@ -364,11 +376,11 @@ export class Worker<T> implements WorkerSlots {
   }
 
   /** Unless the claim was lost, the worker stops, because it would otherwise repeat the same jobs forever. */
-  async #afterRefusedAcknowledgement(entry: TakenEntry, error: unknown): Promise<void> {
-    await using _ = entry
+  async #afterRefusedAcknowledgement(job: TakenEntry, error: unknown): Promise<void> {
+    await using _ = job
     if (!isSessionExpiredError(error)) throw error
-    const message = `the job ${entry.path} is done, but its claim was lost, so it may run again unless it was cancelled`
-    warnOfIncident(this.#zk, 'lost claim', message, logFieldsOf(entry.path))
+    const message = `the job ${job.path} is done, but its claim was lost, so it may run again unless it was cancelled`
+    warnOfIncident(this.#zk, 'lost claim', message, logFieldsOf(job.path))
   }
 
   #backoff({ attempt, path }: TakenEntry, cause: unknown): { delayMs: number | null; reportFault?: () => void } {
@@ -390,35 +402,35 @@ export class Worker<T> implements WorkerSlots {
   /** Schedules the next attempt. Without a delay, moves the job to `failed`. */
   #retry(slot: Slot, cause: unknown, delayMs: number | null): Promise<void> {
     const reason = failureReasonText(cause)
-    const moving = expectingErrors(() => (delayMs === null ? slot.entry.fail({ reason }) : slot.entry.retry({ delayMs, reason })))
+    const moving = expectingErrors(() => (delayMs === null ? slot.job.fail({ reason }) : slot.job.retry({ delayMs, reason })))
     return this.#return(slot, this.#putBack(slot, moving, delayMs ?? 0, true))
   }
 
   /** Waits for a job's move. If a quota, an ACL or its size prevents that, delays the job by keeping its claim. */
   async #putBack(slot: Slot, moving: Promise<void>, delayMs: number, isCounted: boolean): Promise<void> {
-    const { entry } = slot
+    const { job } = slot
     try {
       await moving
     } catch (error) {
-      if (isSessionExpiredError(error) || isZooKeeperError(error, 'CLOSED')) return entry.release()
+      if (isSessionExpiredError(error) || isZooKeeperError(error, 'CLOSED')) return job.release()
       loggerOf(this.#zk).error(
-        `the job ${entry.path} could not be moved after attempt ${entry.attempt}, so this consumer holds or skips it for a while`,
-        logFieldsOf(entry.path, error),
+        `the job ${job.path} could not be moved after attempt ${job.attempt}, so this consumer holds or skips it for a while`,
+        logFieldsOf(job.path, error),
       )
-      const pauseMs = Math.max(delayMs, handlerBackoffMs(this.#zk, entry.attempt))
+      const pauseMs = Math.max(delayMs, handlerBackoffMs(this.#zk, job.attempt))
       // Near a count quota, release the claim instead of holding it, because other jobs need the quota that its node uses.
       if (isQuotaOrMemoryError(error) && (await mayBeAtCountQuota(this.#zk, this.#source.path)))
-        return this.#source.passOver(entry, pauseMs, isCounted)
+        return this.#source.passOver(job, pauseMs, isCounted)
       this.#setState(slot, 'held')
-      this.isolation?.end(entry, false)
+      this.isolation?.end(job, false)
       this.#onFreeSlot()
       using delay = new Cancellation(this.#zk, 'holding a job', { signal: this.#stop.signal, deadlineMs: pauseMs })
-      using holding = combineAbortSignals(delay.signal, entry.signal)
+      using holding = combineAbortSignals(delay.signal, job.signal)
       const endMs = this.#zk.runtime.clock.monotonicMs() + pauseMs
       // Held claims would fill a maximum of running jobs, and so stop the queue.
       await this.#source.untilMaximumIsSet(holding.signal).catch(() => untilAborted(holding.signal))
       const restMs = holding.signal.aborted ? 0 : endMs - this.#zk.runtime.clock.monotonicMs()
-      await this.#return(slot, this.#source.passOver(entry, restMs, isCounted || entry.isOver))
+      await this.#return(slot, this.#source.passOver(job, restMs, isCounted || job.claim.isOver))
     }
   }
 }

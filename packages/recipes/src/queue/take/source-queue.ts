@@ -1,0 +1,23 @@
+// What the parts of a worker know about their queue.
+
+import type { Acl } from '@tskeeper/client'
+import type { QueueExtension } from '../queue-extension.ts'
+import type { QueueHome } from '../queue-home.ts'
+import type { QueueLimiter } from '../queue-limits.ts'
+import type { QueuePause } from '../queue-pause.ts'
+import type { Acknowledgements } from './acknowledgements.ts'
+import type { QueueDirectories } from './queue-directories.ts'
+import type { WorkerTerms } from './worker-terms.ts'
+
+/** There is one for each queue object. */
+export interface SourceQueue {
+  readonly home: QueueHome
+  readonly acl: readonly Acl[]
+  readonly attemptsMax: number
+  readonly extension: QueueExtension
+  readonly pause: QueuePause
+  readonly limits: QueueLimiter
+  readonly terms: WorkerTerms
+  readonly acknowledgements: Acknowledgements
+  readonly directories: QueueDirectories
+}
