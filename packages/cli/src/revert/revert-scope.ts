@@ -9,13 +9,13 @@ export class RevertScope {
   readonly root: string
   readonly exceptions: ReadonlySet<string>
   readonly inclusions: readonly string[]
-  private readonly ancestors = new Set<string>()
+  private readonly ancestors: ReadonlySet<string>
 
   constructor(root: string, exceptions: readonly string[], inclusions: readonly string[] = []) {
     this.inclusions = inclusions
     this.root = root
     this.exceptions = new Set(exceptions)
-    for (let path of exceptions) while (path !== '/') this.ancestors.add((path = parentPath(path)))
+    this.ancestors = withAncestors(exceptions.map(parentPath))
   }
 
   includes(path: string): boolean {
@@ -39,6 +39,15 @@ export class RevertScope {
 
 export function isAtOrBelow(path: string, top: string): boolean {
   return top === '/' || path === top || path.startsWith(`${top}/`)
+}
+
+export function withAncestors(paths: Iterable<string>): Set<string> {
+  const all = new Set<string>()
+  for (const path of paths) {
+    // The root is its own parent, which ends the loop.
+    for (let above = path; !all.has(above); above = parentPath(above)) all.add(above)
+  }
+  return all
 }
 
 /** Throws a `CommandError` unless `path` is below `root`. `--include` may also name `root`. */

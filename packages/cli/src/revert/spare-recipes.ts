@@ -22,7 +22,7 @@ import {
   type RevertedTrees,
   stateNumberOf,
 } from './recipe-nodes.ts'
-import { isAtOrBelow, type RevertScope } from './revert-scope.ts'
+import { isAtOrBelow, type RevertScope, withAncestors } from './revert-scope.ts'
 import type { RevertRequest, RevertSource } from './revert-source.ts'
 import type { RevertedSubtree } from './reverted-subtree.ts'
 import { findSparedSequentialNodes, type SequentialDirectory } from './sequential-nodes.ts'
@@ -75,68 +75,113 @@ export async function spareRecipes(trees: RevertedSubtree, source: RevertSource,
   }
 }
 
+/** What the decisions about all nodes are based on. */
+interface Facts {
+  readonly trees: RevertedTrees
+  readonly history: RecipeHistory
+  readonly scope: RevertScope
+  readonly recipes: ReadonlyMap<string, Recipe>
+  readonly deletedJobs: DeletedJobs
+}
+
+/**
+ * - `revert`: the node returns to its past state, like any other.
+ * - `spare`: it keeps its present data, or stays absent.
+ * - `raise`: it returns, but with the highest value that it has had.
+ */
+type Decision = 'revert' | 'spare' | 'raise'
+
 function findSpared(trees: RevertedSubtree, history: RecipeHistory, source: RevertSource, scope: RevertScope): SparedRecipes {
-  const { now } = trees
   const recipes = findRecipeNodes(trees, source.reapablePaths ?? new Set(), history.marked)
-  const isProtected = (path: string, recipe: Recipe): boolean => !isAtOrBelow(scope.root, recipe.path) && !scope.isIncluded(path)
   const isReplaced = findReplacements(trees, history, scope)
-  const { returning, displaced, replaced, uncertain } = findDeletedJobs(trees, history, isReplaced)
-  const target = new Map(trees.past)
-  const spared = new Set<string>()
-  const staying = new Set<string>()
-  for (const [path, recipe] of recipes) {
-    // A timed pause counts from its node's ctime, so it would begin again.
-    if (trees.past.has(path) && path.split('/').includes(TIMED_PAUSE_NODE)) spared.add(path)
-    if (!isProtected(path, recipe)) continue
-    const past = trees.past.get(path)
-    const live = now.get(path)
-    if (recipe.kind === 'queue') {
-      if (live === undefined && returning.has(path)) continue
-      if (now.has(recipe.path) || spared.has(parentPath(path)) || replaced.has(path) || hasEnded(path, trees, history))
-        spared.add(path)
-    } else if (past === undefined || past.stat.czxid === live?.stat.czxid) spared.add(path)
-    else target.set(path, { ...past, data: highestData(recipe, [past, live, history.highest.get(path)]) })
-  }
-  const keep = (path: string): void => {
-    if (now.has(path)) for (let above = path; !staying.has(above); above = parentPath(above)) staying.add(above)
-  }
-  const leftOut = new Map<string, Recipe>()
-  for (const [path, recipe] of recipes) {
-    if (!spared.has(path)) continue
-    const past = trees.past.get(path)
-    const live = now.get(path)
-    if (past !== undefined && live !== undefined) target.set(path, { ...past, data: live.data })
-    else target.delete(path)
-    keep(path)
-    const job = jobNodeAt(path, trees)
-    // The directories and claims of a queue come and go, which is not worth a mention.
-    if (!differs(path, trees) || (recipe.kind === 'queue' && job === null && ![PAUSE_NODE, LIMITS_NODE].includes(baseName(path))))
-      continue
-    leftOut.set(`${recipe.path}\0${recipe.kind}`, recipe)
-  }
+  const deletedJobs = findDeletedJobs(trees, history, isReplaced)
+  const facts: Facts = { trees, history, scope, recipes, deletedJobs }
+
+  // Parents precede their children.
+  const decisions = new Map<string, Decision>()
+  for (const [path, recipe] of recipes) decisions.set(path, decide(path, recipe, decisions.get(parentPath(path)), facts))
+  const spared = new Set(recipes.keys().filter((path) => decisions.get(path) === 'spare'))
+
   // A job that is still unread has not changed, unless one of the trees lacks it.
-  const unchanged = new Set(trees.unreadJobs.filter((path) => !recipes.has(path) && trees.past.has(path) && now.has(path)))
+  const unchanged = new Set(trees.unreadJobs.filter((path) => !recipes.has(path) && trees.past.has(path) && trees.now.has(path)))
   const isDecided = (path: string): boolean => recipes.has(path) || unchanged.has(path) || scope.isIncluded(path)
   const sequential = findSparedSequentialNodes(trees, history, isDecided)
-  for (const path of sequential.nodes) {
-    target.delete(path)
-    keep(path)
-  }
+  const untouched = spared.union(sequential.nodes)
+
   return {
-    target,
+    target: targetOf(decisions, sequential.nodes, facts),
     // A directory's sequence counter must pass the numbers of the jobs that return to it.
-    spared: spared.difference(returning).union(sequential.nodes).union(unchanged),
-    staying,
-    leftOut: [...leftOut.keys()].sort().flatMap((key) => leftOut.get(key) ?? []),
+    spared: spared.difference(deletedJobs.returning).union(sequential.nodes).union(unchanged),
+    staying: withAncestors(untouched.values().filter((path) => trees.now.has(path))),
+    leftOut: findLeftOut(spared, facts),
     sequential: sequential.directories,
-    displaced: [...displaced.filter((path) => spared.has(path)), ...sequential.displaced],
-    replaced: [...replaced.intersection(spared)],
-    uncertain: uncertain.filter((path) => spared.has(path)),
-    laterLosses: findLaterLosses(trees, history, isProtected, isReplaced),
+    displaced: [...deletedJobs.displaced.filter((path) => spared.has(path)), ...sequential.displaced],
+    replaced: [...deletedJobs.replaced.intersection(spared)],
+    uncertain: deletedJobs.uncertain.filter((path) => spared.has(path)),
+    laterLosses: findLaterLosses(facts, isReplaced),
     trees,
     recipes,
     history,
   }
+}
+
+/** `above` is the decision about the parent, if that is a recipe's node too. */
+function decide(path: string, recipe: Recipe, above: Decision | undefined, facts: Facts): Decision {
+  const past = facts.trees.past.get(path)
+  const live = facts.trees.now.get(path)
+  // A timed pause counts from its node's ctime, so it would begin again.
+  if (past !== undefined && path.split('/').includes(TIMED_PAUSE_NODE)) return 'spare'
+  if (isNamed(path, recipe, facts.scope)) return 'revert'
+  if (recipe.kind === 'queue') return decideInQueue(path, recipe, above, facts)
+  const wasDeleted = past !== undefined && past.stat.czxid !== live?.stat.czxid
+  return wasDeleted ? 'raise' : 'spare'
+}
+
+function decideInQueue(path: string, queue: Recipe, above: Decision | undefined, facts: Facts): Decision {
+  const { trees, history, deletedJobs } = facts
+  if (trees.now.has(path)) return 'spare'
+  if (deletedJobs.returning.has(path)) return 'revert'
+  if (trees.now.has(queue.path)) return 'spare'
+  // The whole queue is gone.
+  if (above === 'spare' || deletedJobs.replaced.has(path)) return 'spare'
+  return hasEnded(path, trees, history) ? 'spare' : 'revert'
+}
+
+/** Whether the user has asked to revert this node of a recipe. */
+function isNamed(path: string, recipe: Recipe, scope: RevertScope): boolean {
+  return isAtOrBelow(scope.root, recipe.path) || scope.isIncluded(path)
+}
+
+function targetOf(
+  decisions: ReadonlyMap<string, Decision>,
+  sequentialNodes: ReadonlySet<string>,
+  { trees, history, recipes }: Facts,
+): Map<string, PastNode> {
+  const target = new Map(trees.past)
+  for (const [path, recipe] of recipes) {
+    const decision = decisions.get(path)
+    const past = trees.past.get(path)
+    const live = trees.now.get(path)
+    if (decision === 'revert' || past === undefined) continue
+    if (decision === 'raise') target.set(path, { ...past, data: highestData(recipe, [past, live, history.highest.get(path)]) })
+    else if (live === undefined) target.delete(path)
+    else target.set(path, { ...past, data: live.data })
+  }
+  for (const path of sequentialNodes) target.delete(path)
+  return target
+}
+
+/** The recipes that a full revert would have changed, sorted by path. */
+function findLeftOut(spared: ReadonlySet<string>, { trees, recipes }: Facts): Recipe[] {
+  const byKey = new Map<string, Recipe>()
+  for (const [path, recipe] of recipes) {
+    if (!spared.has(path) || !differs(path, trees)) continue
+    // The directories and claims of a queue come and go, which is not worth a mention.
+    const isSetting = [PAUSE_NODE, LIMITS_NODE].includes(baseName(path))
+    if (recipe.kind === 'queue' && !isSetting && jobNodeAt(path, trees) === null) continue
+    byKey.set(`${recipe.path}\0${recipe.kind}`, recipe)
+  }
+  return [...byKey.keys()].sort().flatMap((key) => byKey.get(key) ?? [])
 }
 
 function jobIdentities(nodes: ReadonlyMap<string, unknown>, trees: RevertedTrees): Set<string> {
@@ -159,45 +204,42 @@ function findReplacements(
   return (job) => aliasesOf(job).some((alias) => aliases.has(alias))
 }
 
-/** Finds the past jobs that were deleted before they had finished, or may have been. `returning` includes their ancestors. */
-function findDeletedJobs(
-  trees: RevertedTrees,
-  { endings }: RecipeHistory,
-  isReplaced: (job: JobNode) => boolean,
-): { returning: Set<string>; displaced: string[]; replaced: Set<string>; uncertain: string[] } {
-  const returning = new Set<string>()
-  const replaced = new Set<string>()
-  const displaced = [] as string[]
-  const uncertain: string[] = []
-  const present = jobIdentities(trees.now, trees)
-  for (const path of trees.past.keys()) {
-    const job = jobNodeAt(path, trees)
-    const ending = job === null ? undefined : endings.get(job.identity)
-    if (job === null || ending === 'finished') continue
-    if (present.has(job.identity)) {
-      if (ending === undefined || !trees.now.has(path) || !differs(path, trees)) continue
-      if (ending === 'deleted') displaced.push(path)
-      else uncertain.push(path)
-    } else if (ending !== 'deleted') uncertain.push(path)
-    else if (isReplaced(job)) replaced.add(path)
-    else for (let above = path; !returning.has(above); above = parentPath(above)) returning.add(above)
-  }
-  return { returning, displaced, replaced, uncertain }
+/** The paths of the past jobs that were deleted before they had finished, or may have been. See `SparedRecipes`. */
+interface DeletedJobs {
+  /** Includes their ancestors. */
+  readonly returning: ReadonlySet<string>
+  readonly replaced: ReadonlySet<string>
+  readonly displaced: readonly string[]
+  readonly uncertain: readonly string[]
 }
 
-function findLaterLosses(
-  trees: RevertedTrees,
-  { deletions, endings, highest, marked }: RecipeHistory,
-  isProtected: (path: string, recipe: Recipe) => boolean,
-  isReplaced: (job: JobNode) => boolean,
-): LaterLoss[] {
-  const known = new Set([...jobIdentities(trees.past, trees), ...jobIdentities(trees.now, trees)])
+function findDeletedJobs(trees: RevertedTrees, { endings }: RecipeHistory, isReplaced: (job: JobNode) => boolean): DeletedJobs {
+  const present = jobIdentities(trees.now, trees)
+  const fateOf = (path: string): keyof DeletedJobs | 'not lost' => {
+    const job = jobNodeAt(path, trees)
+    if (job === null) return 'not lost'
+    const ending = endings.get(job.identity)
+    if (ending === 'finished') return 'not lost'
+    if (present.has(job.identity)) {
+      const hasOtherData = trees.now.has(path) && differs(path, trees)
+      return ending === 'deleted' && hasOtherData ? 'displaced' : 'not lost'
+    }
+    if (ending === undefined) return 'uncertain'
+    return isReplaced(job) ? 'replaced' : 'returning'
+  }
+  const { returning = [], replaced = [], displaced = [], uncertain = [] } = Object.groupBy(trees.past.keys(), fateOf)
+  return { returning: withAncestors(returning), replaced: new Set(replaced), displaced, uncertain }
+}
+
+function findLaterLosses({ trees, history, scope }: Facts, isReplaced: (job: JobNode) => boolean): LaterLoss[] {
+  const { deletions, endings, highest, marked } = history
+  const known = jobIdentities(trees.past, trees).union(jobIdentities(trees.now, trees))
   const loserOf = (path: string): Recipe | null => {
     const job = jobNodeAt(path, trees)
-    if (job !== null)
-      return endings.get(job.identity) === 'deleted' && !known.has(job.identity) && !isReplaced(job)
-        ? { kind: 'queue', path: job.queue }
-        : null
+    if (job !== null) {
+      const isLost = endings.get(job.identity) === 'deleted' && !known.has(job.identity) && !isReplaced(job)
+      return isLost ? { kind: 'queue', path: job.queue } : null
+    }
     const most = highest.get(path)
     const live = trees.now.get(path)
     const kind = marked.has(path) ? 'counter' : 'schedule'
@@ -209,7 +251,7 @@ function findLaterLosses(
   // Deletions are newest first, so each recipe ends up with its earliest.
   for (const [path, zxid] of deletions) {
     const recipe = trees.includes(path) ? loserOf(path) : null
-    if (recipe === null || !isProtected(path, recipe)) continue
+    if (recipe === null || isNamed(path, recipe, scope)) continue
     // An earlier deletion of the same job only renamed it.
     known.add(jobNodeAt(path, trees)?.identity ?? path)
     losses.set(recipe.path, { ...recipe, zxid: zxid - 1 })
@@ -231,10 +273,10 @@ function hasEnded(path: string, trees: RevertedTrees, { drained, endings }: Reci
   const hasDeletedJob = ({ children }: PastNode, directory: string): boolean =>
     children.some((name) => {
       const child = `${directory}/${name}`
+      const childJob = jobNodeAt(child, trees)
+      if (childJob !== null && endings.get(childJob.identity) === 'deleted') return true
       const node = trees.past.get(child)
-      return (
-        endings.get(jobNodeAt(child, trees)?.identity ?? '') === 'deleted' || (node !== undefined && hasDeletedJob(node, child))
-      )
+      return node !== undefined && hasDeletedJob(node, child)
     })
   const node = trees.past.get(path)
   return drained.has(path) && node !== undefined && !hasDeletedJob(node, path)
@@ -242,7 +284,8 @@ function hasEnded(path: string, trees: RevertedTrees, { drained, endings }: Reci
 
 function highestData({ kind }: Recipe, states: readonly ({ readonly data: Uint8Array | null } | undefined)[]): Uint8Array | null {
   let best: { readonly number: bigint; readonly data: Uint8Array | null } | null = null
-  for (const { data = null } of states.map((state) => state ?? { data: null })) {
+  for (const state of states) {
+    const data = state?.data ?? null
     const number = stateNumberOf(kind, data)
     if (number !== null && (best === null || number > best.number)) best = { number, data }
   }
