@@ -38,8 +38,8 @@ export async function cancelOrRunNow(
   environment: Environment,
 ): Promise<number> {
   const queue = new DelayQueue(client, path)
-  const done = [] as string[]
-  const problems = [] as string[]
+  const done: string[] = []
+  const problems: string[] = []
   const change = async (handle: string): Promise<unknown> => {
     const job = selectorOf(handle)
     const found = await queue.job(job)
@@ -118,10 +118,13 @@ async function withProgress(
   let isRefused = false
   const onChanged = (id: string): void => {
     if (values.json) ids.push(id)
-    if (++count % PROGRESS_JOBS === 0) environment.progress?.(`${count} jobs ${verb}`)
+    count += 1
+    if (count % PROGRESS_JOBS === 0) environment.progress?.(`${count} jobs ${verb}`)
   }
   const confirm = async (total: number): Promise<void> => {
-    isRefused = question !== null && !values.yes && (values.json || !(await askConfirmation(question(total), environment)))
+    if (question === null || values.yes) return
+    // A question would break the JSON.
+    isRefused = values.json || !(await askConfirmation(question(total), environment))
     if (isRefused) throw new CommandError(`No job was ${verb}. Confirm with --yes`)
   }
   try {

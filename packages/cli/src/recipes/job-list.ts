@@ -23,12 +23,18 @@ export async function printJobPage(queue: DelayQueue, request: JobPageRequest, e
   const head = `${shownText(JSON.stringify({ path: queue.path, state })).slice(0, -1)},"jobs":[`
   let count = 0
   let last = ''
-  let next = null as string | null
+  let next: string | null = null
   // One more job shows whether there is another page.
   for await (const job of queue.jobs(state, { limit: limit + 1, after })) {
-    if (count === limit) next = last
-    else if (isJson) environment.out(`${count++ === 0 ? head : ','}${shownText(JSON.stringify(listedJobJson(job)))}`)
-    else environment.out(`${count++ === 0 ? '' : '\n'}${listedJobText(job, state)}`)
+    if (count === limit) {
+      next = last
+      break
+    }
+    const separator = isJson ? ',' : '\n'
+    const start = isJson ? head : ''
+    const text = isJson ? shownText(JSON.stringify(listedJobJson(job))) : listedJobText(job, state)
+    environment.out((count === 0 ? start : separator) + text)
+    count += 1
     last = job.path
   }
   if (isJson) environment.out(`${count === 0 ? head : ''}],"next":${shownText(JSON.stringify(next))}}\n`)
@@ -55,15 +61,14 @@ function listedJobText({ id, queuedAtMs, firstDueMs, dueMs, attempts, worker, da
   const times = { waiting: ['queued', queuedAtMs], delayed: ['due', dueMs], running: ['started', worker?.startedAtMs] } as const
   const [event, timeMs] = times[state]
   const session = worker === null ? '(no permission)' : `session ${worker.session}`
+  const lines = [timeMs == null ? id : `${id}  ${event} at ${isoTime(timeMs)}`]
+  if (state === 'running') lines.push(`  worker  ${worker?.name ? `${cut(worker.name)} (${session})` : session}`)
+  if (attempts > 0) lines.push(`  attempt ${state === 'running' ? attempts : `${attempts + 1} is next`}`)
   const ageMs = Date.now() - (firstDueMs ?? 0)
   const hasAge = firstDueMs !== null && (state !== 'delayed' || ageMs >= 0)
-  return linesText([
-    `${id}${timeMs == null ? '' : `  ${event} at ${isoTime(timeMs)}`}`,
-    ...(state === 'running' ? [`  worker  ${worker?.name ? `${cut(worker.name)} (${session})` : session}`] : []),
-    ...(attempts === 0 ? [] : [`  attempt ${state === 'running' ? attempts : `${attempts + 1} is next`}`]),
-    ...(hasAge ? [`  age     ${durationText(Math.max(0, ageMs))}, first due at ${isoTime(firstDueMs)}`] : []),
-    `  data    ${data === null ? '(no permission)' : payloadText(data)}`,
-  ])
+  if (hasAge) lines.push(`  age     ${durationText(Math.max(0, ageMs))}, first due at ${isoTime(firstDueMs)}`)
+  lines.push(`  data    ${data === null ? '(no permission)' : payloadText(data)}`)
+  return linesText(lines)
 }
 
 export function failedJobJson({ id, path, reason, failedAtMs, data }: FailedJob): object {

@@ -17,8 +17,8 @@ import {
   TIMED_PAUSE_NODE,
   WINDOW_MS_MAX,
 } from '@tskeeper/protocol/layouts'
-import { NO_PAUSE, type PauseState, QueueStateReader } from '@tskeeper/protocol/recipe-state'
-import { DelayQueue, type QueueLimits } from '@tskeeper/recipes'
+import { NO_PAUSE, type PauseState, type QueueState, QueueStateReader } from '@tskeeper/protocol/recipe-state'
+import { DelayQueue, type FailedJob, type JobCounts, type QueueLimits } from '@tskeeper/recipes'
 import { limitsText } from '@tskeeper/server/internal/offline/limits-text'
 import { readDuration } from '@tskeeper/server/internal/offline/time-format'
 import { CommandError } from '../command/command-error.ts'
@@ -105,10 +105,10 @@ export async function runQueue(args: readonly string[], environment: Environment
   const { values, positionals } = given
   const [path] = positionals
   const time = values.pause && positionals.find((word) => readDuration(word, 1) !== null)
-  if (time)
-    throw new CommandError(
-      `--pause takes no value. For a pause that ends by itself, give --pause --for ${/[a-z]/i.test(time) ? shellQuote(time) : `${time}s`}`,
-    )
+  if (time) {
+    const duration = /[a-z]/i.test(time) ? shellQuote(time) : `${time}s`
+    throw new CommandError(`--pause takes no value. For a pause that ends by itself, give --pause --for ${duration}`)
+  }
   if (path === undefined || positionals.length > 1) throw new CommandError('Expected one path, as in tskeeper queue /mails')
   const actions = ACTIONS.filter((name) => values[name] !== undefined).map((name) => `--${name}`)
   if (actions.length > 1 && actions.join(' ') !== '--running-max --rate')
@@ -258,7 +258,7 @@ async function warnOfUnusedQueue(client: ZooKeeper, path: string, verb: string, 
   const names = (await new QueueSource(client, Number.POSITIVE_INFINITY).children(path)) ?? []
   if (names.some((name) => FLAT_JOB.test(name) || parseJobName(name) !== null))
     throw new CommandError(
-      `The children of ${shownText(path)} are jobs, so a consumer could take a new child for one. Name the queue above entries. kazoo's Queue and Curator's queues cannot be ${verb}`,
+      `The children of ${shownText(path)} are jobs, so a worker could take a new child for one. Name the queue above entries. kazoo's Queue and Curator's queues cannot be ${verb}`,
     )
   environment.error(`Warning: ${shownText(path)} has no jobs. Check that it is the path of the queue\n`)
 }
@@ -318,14 +318,47 @@ async function pauseOf(client: ZooKeeper, queue: DelayQueue): Promise<PauseState
 }
 
 async function show(client: ZooKeeper, queue: DelayQueue, values: Options, environment: Environment): Promise<void> {
-  const counts = await queue.jobCounts()
-  // This lists only the claims, whose number depends on the workers and not on the backlog.
   const reader = readerOf(client)
+  const counts = await queue.jobCounts()
   const running = values.failed && !values.json ? [] : await reader.runningJobs(queue.path)
   const pause = await pauseOf(client, queue)
-  const { isPaused, pausedAtMs, pausedUntilMs } = pause
   const limits = await reader.limits(queue.path)
+  const failuresMax = values.failed ? Number.POSITIVE_INFINITY : LISTED_MAX
+  if (values.json) {
+    // All jobs together may not fit in memory, so the JSON is printed in parts.
+    const head = shownText(JSON.stringify({ path: queue.path, ...counts, ...pause, limits }))
+    const jsonOf = (job: FailedJob, index: number): string =>
+      (index === 0 ? '' : ',') + shownText(JSON.stringify(failedJobJson(job)))
+    environment.out(`${head.slice(0, -1)},"failures":[`)
+    await printFailures(queue, failuresMax, jsonOf, environment)
+    environment.out(`],"runningJobs":${shownText(JSON.stringify(running))}}\n`)
+    return
+  }
+  environment.out(overviewText(counts, pause, limits))
+  const count = await printFailures(queue, failuresMax, failedJobText, environment)
+  if (count < counts.failed && !values.failed) environment.out(`\n--failed also lists the other ${counts.failed - count}.\n`)
+  if (running.length > 0) environment.out(`\n${runningJobsText(running)}${moreText(counts.running - running.length)}`)
+}
+
+/** Returns the number of printed jobs. */
+async function printFailures(
+  queue: DelayQueue,
+  countMax: number,
+  textOf: (job: FailedJob, index: number) => string,
+  environment: Environment,
+): Promise<number> {
+  let count = 0
+  for await (const job of queue.allFailures()) {
+    environment.out(textOf(job, count))
+    count += 1
+    if (count === countMax) break
+  }
+  return count
+}
+
+function overviewText(counts: JobCounts, pause: PauseState, limits: QueueState['limits']): string {
   const { oldestWaitingMs, oldestAgeMs, ...states } = counts
+  const { isPaused, pausedAtMs, pausedUntilMs } = pause
   const age = oldestWaitingMs === null ? '' : `, the oldest for ${durationText(oldestWaitingMs)}`
   const lines = Object.entries(states).map(([state, count]) => `${state.padEnd(9)}${count}${state === 'waiting' ? age : ''}\n`)
   const end = pausedUntilMs === null ? '' : ` ${untilText(pausedUntilMs)}`
@@ -336,23 +369,7 @@ async function show(client: ZooKeeper, queue: DelayQueue, values: Options, envir
   if (limits !== null && 'invalidText' in limits)
     lines.push(`         ${LIMITS_NODE} holds '${shownText(limits.invalidText)}'. ${LIMITS_REMEDY}\n`)
   if (oldestAgeMs > 0) lines.push(`age      ${durationText(oldestAgeMs)} since the oldest unfinished job was first due\n`)
-  // All jobs together may not fit in memory, so the JSON is printed in parts, too.
-  environment.out(
-    values.json
-      ? `${shownText(JSON.stringify({ path: queue.path, ...counts, ...pause, limits })).slice(0, -1)},"failures":[`
-      : lines.join(''),
-  )
-  let count = 0
-  for await (const job of queue.allFailures()) {
-    environment.out(
-      values.json ? `${count === 0 ? '' : ','}${shownText(JSON.stringify(failedJobJson(job)))}` : failedJobText(job),
-    )
-    if (++count === LISTED_MAX && !values.failed) break
-  }
-  if (values.json) environment.out(`],"runningJobs":${shownText(JSON.stringify(running))}}\n`)
-  else if (count < counts.failed && !values.failed) environment.out(`\n--failed also lists the other ${counts.failed - count}.\n`)
-  if (!values.json && running.length > 0)
-    environment.out(`\n${runningJobsText(running)}${moreText(counts.running - running.length)}`)
+  return lines.join('')
 }
 
 function noQueueText(path: string, { paths, gapText }: QueueSearch): string {

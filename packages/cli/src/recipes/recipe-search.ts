@@ -60,7 +60,10 @@ export async function searchLocks(
     if (state !== null && !found.has(`${state.path}/${state.kind}`)) found.set(`${state.path}/${state.kind}`, state)
     return names
   }
-  await walk(source, top, examine, () => onProgress(++searchedCount, found.size))
+  await walk(source, top, examine, () => {
+    searchedCount += 1
+    onProgress(searchedCount, found.size)
+  })
   const byPath = (left: { path: string }, right: { path: string }): number => (left.path < right.path ? -1 : 1)
   return { locks: [...found.values()].sort(byPath), own, searchedCount, leftOut: [...source.leftOut.values()].sort(byPath) }
 }
@@ -164,7 +167,8 @@ export class ClientRecipeSource implements RecipeNodeSource {
   async list(path: string): Promise<readonly string[] | null> {
     const count = await this.countChildren(path)
     if (count === null) return null
-    return count === 0 ? [] : count > this.limit ? this.leaveOut(path, 'limit', count) : this.children(path)
+    if (count === 0) return []
+    return count > this.limit ? this.leaveOut(path, 'limit', count) : this.children(path)
   }
 
   async node(path: string, textLengthMax?: number): Promise<RecipeNodeInfo | 'unreadable' | null> {

@@ -25,7 +25,7 @@ export interface JobNode {
   /** The same in all nodes that a job has in its life. */
   readonly identity: string
   readonly isFailed: boolean
-  readonly entry: layouts.JobName
+  readonly name: layouts.JobName
 }
 
 const { CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY, ENTRIES_DIRECTORY, LIMITS_NODE, PAUSE_NODE, TIMED_PAUSE_NODE } = layouts
@@ -87,29 +87,32 @@ export function findRecipeNodes(
 }
 
 export function jobNodeAt(path: string, { past, now }: RevertedTrees): JobNode | null {
-  const name = baseName(path)
   const directory = parentPath(path)
-  const entry = baseName(directory) === ENTRIES_DIRECTORY ? layouts.parseJobName(name) : null
-  if (entry === null) return null
+  const name = baseName(directory) === ENTRIES_DIRECTORY ? layouts.parseJobName(baseName(path)) : null
+  if (name === null) return null
   const holder = parentPath(directory)
-  const formerName = layouts.nameBeforeFailure(entry)
+  const formerName = layouts.nameBeforeFailure(name)
   const exists = (sibling: string): boolean => [past, now].some((nodes) => nodes.has(childPath(parentPath(holder), sibling)))
   // An ordinary queue may be called `failed`, too.
   const isFailed = baseName(holder) === DEAD_LETTER_DIRECTORY && (formerName !== null || QUEUE_DIRECTORIES.some(exists))
   const queue = isFailed ? parentPath(holder) : holder
   // `runNow` can change the rank.
-  return { queue, identity: childPath(queue, layouts.withRank(formerName ?? entry.firstName, 0)), isFailed, entry }
+  const identity = childPath(queue, layouts.withRank(formerName ?? name.firstName, 0))
+  return { queue, identity, isFailed, name }
 }
 
 /** What a job shares with one that stands for it: its id, which a copy or a move keeps, and its deduplication key. */
-export function aliasesOf({ queue, entry }: JobNode): string[] {
-  const id = layouts.jobIdOf(entry.name)
-  const key = layouts.keyPrefixOf(entry.name)
+export function aliasesOf({ queue, name: { name } }: JobNode): string[] {
+  const id = layouts.jobIdOf(name)
+  const key = layouts.keyPrefixOf(name)
+  const aliases: string[] = []
   // The names of kazoo's jobs repeat in every queue.
-  return [...(id === entry.name ? [] : [id]), ...(key === null ? [] : [childPath(queue, key)])]
+  if (id !== name) aliases.push(id)
+  if (key !== null) aliases.push(childPath(queue, key))
+  return aliases
 }
 
-/** The node that a worker has while it runs the entry at `path`. */
+/** The node that a worker has while it runs the job at `path`. */
 export function claimOf(path: string): string {
   return childPath(parentPath(parentPath(path)), `${CLAIMS_DIRECTORY}/${baseName(path)}`)
 }

@@ -286,11 +286,12 @@ function show(
   const output = new BufferedOutput(environment)
   let recipeLineCount = 0
   const write = (path: string, line: string): void => {
-    if (!recipes.has(path) || ++recipeLineCount <= RECIPE_LINES_MAX) output.write(`${line}\n`)
+    if (recipes.has(path)) recipeLineCount += 1
+    if (!recipes.has(path) || recipeLineCount <= RECIPE_LINES_MAX) output.write(`${line}\n`)
   }
   for (const step of plan.steps) write(step.path, revertStepText(step))
-  for (const [path, to] of [...sequenceCountersAfterRevert(plan, raises)].sort(([left], [right]) => (left < right ? -1 : 1)))
-    write(path, `# ${shownText(path)}  sequence counter to ${to}`)
+  const counters = [...sequenceCountersAfterRevert(plan, raises)].sort(([left], [right]) => (left < right ? -1 : 1))
+  for (const [path, to] of counters) write(path, `# ${shownText(path)}  sequence counter to ${to}`)
   if (recipeLineCount > RECIPE_LINES_MAX)
     output.write(`... and ${recipeLineCount - RECIPE_LINES_MAX} more in queues, schedules and counters. --json lists all steps\n`)
   const notes = [

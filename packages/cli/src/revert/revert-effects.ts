@@ -31,8 +31,7 @@ export function effectsText(steps: readonly RevertStep[], found: SparedRecipes, 
     const job = jobNodeAt(step.path, found.trees)
     if (step.type === 'set-acl') continue
     if (job !== null) {
-      const own = queues.get(job.queue) ?? { create: [], delete: [], set: [] }
-      queues.set(job.queue, own)
+      const own = queues.getOrInsertComputed(job.queue, () => ({ create: [], delete: [], set: [] }))
       own[step.type].push({
         identity: job.identity,
         state: stateOf(step.path, job, found.trees, nowMs),
@@ -101,10 +100,11 @@ function compareText(left: string, right: string): number {
   return Number(left > right) - Number(left < right)
 }
 
-function stateOf(path: string, { entry, isFailed }: JobNode, trees: RevertedTrees, nowMs: number): Job['state'] {
+function stateOf(path: string, { name, isFailed }: JobNode, trees: RevertedTrees, nowMs: number): Job['state'] {
   if (isFailed) return 'failed'
-  if (dueMs(entry, true) > nowMs) return 'delayed'
-  return trees.now.has(claimOf(path)) ? 'running' : trees.includes(claimOf(path)) ? 'waiting' : 'waiting or running'
+  if (dueMs(name, true) > nowMs) return 'delayed'
+  if (trees.now.has(claimOf(path))) return 'running'
+  return trees.includes(claimOf(path)) ? 'waiting' : 'waiting or running'
 }
 
 /** A retry or a failure renames a job's node. Undoing that deletes one node and creates another, but loses no job. */
@@ -113,32 +113,42 @@ function lostJobs(jobs: JobSteps): Job[] {
   return jobs.delete.filter(({ identity }) => !created.has(identity))
 }
 
+/** In a phrase, `#` stands for the number of jobs, and `@` for the noun. */
 function jobsText(queue: string, jobs: JobSteps, { history }: SparedRecipes): string {
   const presentStates = new Map(jobs.delete.map(({ identity, state }) => [identity, state]))
-  const counts = new Map<string, number>()
-  const count = (phrase: string): void => void counts.set(phrase, (counts.get(phrase) ?? 0) + 1)
-  for (const { identity, state } of jobs.create) {
-    const present = presentStates.get(identity)
-    const ending = history.endings.get(identity)
-    if (present === undefined && ending === undefined) count('brings back # @ that may have run or been deleted')
-    else if (present === undefined && ending === 'deleted') count('brings back # deleted @')
-    else if (present === undefined)
-      count(`brings back # ${state === 'failed' ? 'failed @ that had been discarded or rerun' : 'finished or cancelled @'}`)
-    else if (present === 'failed' && state !== 'failed') count('requeues # failed @')
-    else if (present !== 'failed' && state === 'failed') count('moves # requeued @ back to failed')
-    else count('resets the attempts of # retried @')
-  }
-  for (const _ of jobs.set) count('changes the payload of # @')
-  const others = [...counts].sort(([left], [right]) => compareText(left, right))
-  counts.clear()
+  const phrases = [
+    ...jobs.create.map(({ identity, state }) => returnPhrase(state, presentStates.get(identity), history.endings.get(identity))),
+    ...jobs.set.map(() => 'changes the payload of # @'),
+  ]
+  const groups = Map.groupBy(phrases, (phrase) => phrase)
+  const counted = Array.from(groups, ([phrase, { length }]) => ({ phrase, count: length }))
+  counted.sort((left, right) => compareText(left.phrase, right.phrase))
   const lost = lostJobs(jobs)
-  for (const { state } of lost) count(state)
-  const deletion = `deletes ${listText(STATES.filter((state) => counts.has(state)).map((state) => `${counts.get(state)} ${state}`))} @`
-  const clauses = [...(lost.length === 0 ? [] : [[deletion, lost.length] as const]), ...others].map(([phrase, number], index) => {
-    const noun = `${index === 0 ? 'job' : 'one'}${number === 1 ? '' : 's'}${index === 0 ? ` of ${shownText(queue)}` : ''}`
-    return phrase.replace('#', String(number)).replace('@', () => noun)
+  if (lost.length > 0) counted.unshift({ phrase: deletionPhrase(lost), count: lost.length })
+  const clauses = counted.map(({ phrase, count }, index) => {
+    const plural = count === 1 ? '' : 's'
+    const noun = index === 0 ? `job${plural} of ${shownText(queue)}` : `one${plural}`
+    return phrase.replace('#', String(count)).replace('@', () => noun)
   })
   return clauses.length === 1 ? clauses.join() : `${clauses.slice(0, -1).join(', ')}, and ${clauses.at(-1)}`
+}
+
+/** What it means to create a job's past node. `present` is the state of the job's present node, which the revert deletes. */
+function returnPhrase(past: Job['state'], present: Job['state'] | undefined, ending: 'finished' | 'deleted' | undefined): string {
+  if (present === undefined) {
+    if (ending === undefined) return 'brings back # @ that may have run or been deleted'
+    if (ending === 'deleted') return 'brings back # deleted @'
+    return past === 'failed' ? 'brings back # failed @ that had been discarded or rerun' : 'brings back # finished or cancelled @'
+  }
+  if (present === 'failed' && past !== 'failed') return 'requeues # failed @'
+  if (present !== 'failed' && past === 'failed') return 'moves # requeued @ back to failed'
+  return 'resets the attempts of # retried @'
+}
+
+function deletionPhrase(lost: readonly Job[]): string {
+  const byState = Map.groupBy(lost, ({ state }) => state)
+  const counts = STATES.filter((state) => byState.has(state)).map((state) => `${byState.get(state)?.length} ${state}`)
+  return `deletes ${listText(counts)} @`
 }
 
 function listText(items: readonly string[]): string {
@@ -153,8 +163,10 @@ function settingText(step: RevertStep, queue: Recipe, nowMs: number): string | n
       ? `ends the timed pause of the queue ${shownText(queue.path)}`
       : null
   }
-  if (baseName(path) === LIMITS_NODE)
-    return `${type === 'create' ? 'brings back' : type === 'set' ? 'changes' : 'removes'} the limits of the queue ${shownText(queue.path)}`
+  if (baseName(path) === LIMITS_NODE) {
+    const verb = { create: 'brings back', set: 'changes', 'set-acl': 'changes', delete: 'removes' }[type]
+    return `${verb} the limits of the queue ${shownText(queue.path)}`
+  }
   if (baseName(path) !== PAUSE_NODE || type === 'set') return null
   return `${type === 'create' ? 'pauses' : 'resumes'} the queue ${shownText(queue.path)}`
 }

@@ -10,7 +10,7 @@ import { type LiveNode, readLiveSubtree } from '../subtree/node-record.ts'
 import { forEachConcurrently } from '../subtree/tree-walk.ts'
 import type { RevertedTrees } from './recipe-nodes.ts'
 import { walkPastSubtree } from './revert-plan.ts'
-import { isAtOrBelow } from './revert-scope.ts'
+import { isAtOrBelow, withAncestors } from './revert-scope.ts'
 import { prunedPaths, type RevertRequest, type RevertSource, UNREAD_JOB, withoutHistoryWarnings } from './revert-source.ts'
 
 export class RevertedSubtree implements RevertedTrees {
@@ -71,8 +71,7 @@ export class RevertedSubtree implements RevertedTrees {
     for (const path of paths) while (!isAtOrBelow(path, top)) top = parentPath(top)
     const others = new Map<string, number>()
     for (const path of this.unreadPast) others.set(parentPath(path), (others.get(parentPath(path)) ?? 0) + 1)
-    for (const path of paths) for (let above = path; above !== '/'; above = parentPath(above)) others.delete(above)
-    others.delete('/')
+    for (const path of withAncestors(paths)) others.delete(path)
     const largestFirst = [...others].sort(([, left], [, right]) => right - left).map(([directory]) => directory)
     const query = { path: top, isDeep: true, at: { zxid: this.source.zxid }, pruned: prunedPaths(scope, largestFirst) }
     const tree = await loadPastTree(this.source.location, query, withoutHistoryWarnings(environment))

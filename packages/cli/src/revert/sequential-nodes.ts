@@ -9,6 +9,7 @@ import { sequenceCounterAfterChild, sequenceCounterOf } from '../subtree/sequenc
 import { isSameAcl } from '../subtree/subtree-diff.ts'
 import type { RecipeHistory } from './recipe-history.ts'
 import type { RevertedTrees } from './recipe-nodes.ts'
+import { withAncestors } from './revert-scope.ts'
 
 export interface SequentialDirectory {
   readonly kind: 'sequential'
@@ -47,7 +48,9 @@ export function findSparedSequentialNodes(
     if (fate === null) continue
     nodes.add(path)
     if (fate === 'displaced') displaced.push(path)
-    counts.getOrInsert(directory, { newCount: 0, goneCount: 0 })[fate === 'gone' ? 'goneCount' : 'newCount']++
+    const count = counts.getOrInsert(directory, { newCount: 0, goneCount: 0 })
+    if (fate === 'gone') count.goneCount += 1
+    else count.newCount += 1
   }
   const directories = Array.from(counts, ([path, count]) => ({ kind: 'sequential', path, ...count }) as const)
   return { nodes, directories: directories.sort((left, right) => (left.path < right.path ? -1 : 1)), displaced }
@@ -55,18 +58,15 @@ export function findSparedSequentialNodes(
 
 /** The nodes at or below which a lasting node was added, deleted, or given other data or another ACL. */
 function findChangedSubtrees(paths: readonly string[], { past, now }: RevertedTrees): Set<string> {
-  const changed = new Set<string>()
-  for (const path of paths) {
+  const isChanged = (path: string): boolean => {
     const then = past.get(path)
     const live = now.get(path)
     const wasLasting = then !== undefined && then.kind !== 'ephemeral'
-    const isLasting = live?.stat.ephemeralOwner === 0n
-    const isSame =
-      then !== undefined && live !== undefined && isSameNodeData(then.data, live.data) && isSameAcl(then.acl, live.acl)
-    if (wasLasting && isLasting ? isSame : wasLasting === isLasting) continue
-    for (let above = path; !changed.has(above); above = parentPath(above)) changed.add(above)
+    const isLasting = live !== undefined && live.stat.ephemeralOwner === 0n
+    if (!wasLasting || !isLasting) return wasLasting !== isLasting
+    return !isSameNodeData(then.data, live.data) || !isSameAcl(then.acl, live.acl)
   }
-  return changed
+  return withAncestors(paths.filter(isChanged))
 }
 
 /** Null if the node is reverted like any other. */
