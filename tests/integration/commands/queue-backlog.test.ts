@@ -2,8 +2,10 @@
 
 import { Readable } from 'node:stream'
 import { connect, type TransactionOperation, ZooKeeper } from '@tskeeper/client'
+import { baseName } from '@tskeeper/protocol'
 import { FifoQueue, jobIdOf } from '@tskeeper/recipes'
 import type { RecipeReply } from '@tskeeper/server/internal/admin/console/api'
+import { QueueIndexes } from '@tskeeper/server/internals'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { runCommand } from '../../../packages/cli/src/run-command.ts'
 import { ConsoleVisitor } from '../../support/console-visitor.ts'
@@ -179,7 +181,7 @@ test('a reason without a job does not make the overview list many failed jobs', 
   expect([(await run(QUEUE)).code, listings()]).toEqual([0, []])
 })
 
-test('the console shows a queue that has only failed jobs, and more than it lists', async () => {
+test('the console counts and pages more jobs than it would list', async () => {
   const { server, zk } = await start(ADMIN)
   const path = `${QUEUE}/failed/entries/entry-100-0000000000-entry-${'0'.repeat(15)}-`
   await zk.create(path, '', { mode: 'persistent-sequential', withParents: true })
@@ -187,7 +189,25 @@ test('the console shows a queue that has only failed jobs, and more than it list
   for (let count = 0; count < 50; count++) await zk.multi(creates)
   const visitor = await new ConsoleVisitor(server.consoleUrl).signIn()
   expect(await visitor.read<RecipeReply>('recipe', { path: QUEUE })).toMatchObject({
-    recipe: { kind: 'queue', waiting: 0, failed: 100_001 },
-    exceededChildren: 100_000,
+    recipe: { kind: 'queue', waiting: 0, failed: 100_001, failures: { length: 50 } },
+    exceededChildren: null,
+  })
+  const after = `${baseName(path)}0000099999`
+  const { jobs } = await visitor.read<RecipeReply>('recipe', { path: QUEUE, jobs: 'failed', after })
+  expect(jobs?.page).toMatchObject({ jobs: [{ path: `${path}0000100000` }], next: null })
+})
+
+test.each(['an index', 'a refused index'])('with %s, the console finds a waiting job behind many delayed ones', async (route) => {
+  const { server, zk, queue } = await start(ADMIN)
+  await queue.put('running')
+  await queue.take()
+  const path = `${QUEUE}/entries/retry-1-${Date.now() + 3_600_000}-entry-${'0'.repeat(15)}-`
+  await zk.multi(Array.from({ length: 5000 }, () => ({ type: 'create', path, mode: 'persistent-sequential' }) as const))
+  const waiting = await queue.put('waiting')
+  if (route === 'a refused index') vi.spyOn(QueueIndexes.prototype, 'open').mockReturnValue('refused')
+  const visitor = await new ConsoleVisitor(server.consoleUrl).signIn()
+  expect(await visitor.read<RecipeReply>('recipe', { path: QUEUE, jobs: 'waiting' })).toMatchObject({
+    recipe: { waiting: 1, running: 1, delayed: 5000, total: 5002 },
+    jobs: { page: { jobs: [{ path: waiting }], next: null } },
   })
 })

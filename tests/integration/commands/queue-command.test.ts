@@ -1,4 +1,5 @@
 import { CREATOR_ALL_ACL, connect, decodeText, Perm, ZooKeeper } from '@tskeeper/client'
+import { PIN_NAME } from '@tskeeper/protocol'
 import { hexText } from '@tskeeper/protocol/basics'
 import { DelayQueue, FifoQueue, jobIdOf, PriorityQueue, ServiceRegistry, type TakenEntry } from '@tskeeper/recipes'
 import type {
@@ -281,18 +282,58 @@ test.each([
   ['/top/a/b', null, false],
   ['/top/entries', null, false],
   ['/top/waiting', null, false],
-  ['/top/a', '/top/_tskeeper_paused_for', false],
-  ['/top/failed', null, true],
-  ...['entries', 'taken', 'receipts', 'waiting', 'failed/reasons'].map((part) => ['/top/a', `/top/${part}`, true] as const),
-] as const)('the command and the library agree about /top above %s, with the node %s', async (path, node, isQueue) => {
-  await using server = await ServerFixture.start()
+  ['/top/a', 'taken', false],
+  ['/top/a', 'receipts', false],
+  ['/top/a', 'failed/reasons', false],
+  ['/top/a', 'entries/first-post', false],
+  ['/top/a', 'entries', true],
+  ['/top/a', `entries/${PIN_NAME}`, true],
+  ['/top/a', 'entries/entry-100-0000000000', true],
+  ['/top/a', `failed/entries/entry-100-0000000000-entry-${'0'.repeat(15)}-0000000000`, true],
+  ['/top/a', '_tskeeper_paused', true],
+  ['/top/a', '_tskeeper_paused_for', true],
+  ['/top/a', '_tskeeper_limits', true],
+] as const)('the command and the console agree about /top above %s, with the node %s', async (path, node, isQueue) => {
+  await using server = await ServerFixture.start(ADMIN)
   await using zk = await connect(`127.0.0.1:${server.port}`)
   await new FifoQueue(zk, path).put('job')
-  if (node !== null) await zk.create(node, '', { withParents: true })
-  for (const action of ['--pause --for 1h', '--running-max 1'])
-    expect((await queueCommand(server, `/top ${action}`)).code).toBe(isQueue ? 0 : 1)
-  const [{ status }] = await Promise.allSettled([new FifoQueue(zk, '/top').pause()])
-  expect(status).toBe(isQueue ? 'fulfilled' : 'rejected')
+  if (node !== null) await zk.create(`/top/${node}`, '', { withParents: true })
+  const visitor = await new ConsoleVisitor(server.consoleUrl).signIn()
+  const queues = [...(isQueue ? ['/top'] : []), path].map((each) => ({ path: each }))
+  expect(await visitor.read<RecipeSearchReply>('recipes', { path: '/' })).toMatchObject({ queues })
+  expect(JSON.parse((await queueCommand(server, '/ --json')).out)).toMatchObject({ queues })
+  expect((await inConsole(server, '/top')) !== null).toBe(isQueue)
+  const shown = await queueCommand(server, '/top')
+  expect(isQueue ? shown.error : shown.out).toContain(path)
+  for (const action of ['--pause --for 1h', '--running-max 1 --rate none'])
+    expect(await queueCommand(server, `/top ${action}`)).toMatchObject({
+      code: isQueue ? 0 : 1,
+      error: expect.stringContaining(`Queues below it:\n  ${path}\n`),
+    })
+})
+
+test('an idle queue can be paused while the empty directory of its failed jobs remains', async () => {
+  await using server = await ServerFixture.start()
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  await zk.create('/mails/failed/entries', '', { withParents: true })
+  expect([(await queueCommand(server, '/mails --pause')).code, await new FifoQueue(zk, '/mails').isPaused()]).toEqual([0, true])
+})
+
+test.each([
+  ['entries', { waiting: null, running: 1, total: null }, null],
+  ['taken', { waiting: null, running: null, total: 2 }, null],
+  ['failed/entries', { waiting: 1, running: 1, failed: null }, { jobs: [{}] }],
+])('an index shows the viewer nothing of a protected %s', async (directory, counts, page) => {
+  await using server = await ServerFixture.start(ADMIN)
+  await using zk = await connect(`127.0.0.1:${server.port}`, { auth: [{ scheme: 'digest', auth: LOGIN }] })
+  const queue = new FifoQueue(zk, '/mails')
+  await failJobs(queue, 1)
+  for (const job of 'ab') await queue.put(job)
+  await queue.take()
+  await zk.setAcl(`/mails/${directory}`, CREATOR_ALL_ACL)
+  const visitor = await new ConsoleVisitor(server.consoleUrl).signIn()
+  const reply = await visitor.read<RecipeReply>('recipe', { path: '/mails', jobs: 'waiting' })
+  expect(reply).toMatchObject({ recipe: counts, jobs: { page }, isPartlyHidden: true })
 })
 
 test('the command and the console show the age of a job that was put back, also behind many newer jobs', async () => {

@@ -5,16 +5,13 @@ import { baseName } from '@tskeeper/protocol'
 import { shellQuote, shownText } from '@tskeeper/protocol/basics'
 import {
   ADMISSIONS_NODE,
-  CLAIMS_DIRECTORY,
   DEAD_LETTER_DIRECTORY,
   ENTRIES_DIRECTORY,
   FLAT_JOB,
   isJobId,
   LIMIT_MAX,
   LIMITS_NODE,
-  PAUSE_NODE,
   parseJobName,
-  TIMED_PAUSE_NODE,
   WINDOW_MS_MAX,
 } from '@tskeeper/protocol/layouts'
 import { NO_PAUSE, type PauseState, type QueueState, QueueStateReader } from '@tskeeper/protocol/recipe-state'
@@ -27,13 +24,12 @@ import type { Environment } from '../command/environment.ts'
 import { SESSION_CONNECT_OPTIONS } from '../connect/options.ts'
 import { openSession } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
-import { ignoreErrorCodes } from '../subtree/tree-walk.ts'
 import { durationText } from '../text/time-arguments.ts'
 import { cancelOrRunNow, emptyQueue, requeueOrDiscard, selectorOf, showJob } from './job-actions.ts'
 import { failedJobJson, failedJobText, type JobPageRequest, printJobPage } from './job-list.ts'
 import { runningJobsText, sinceText } from './locks-text.ts'
 import { findQueues, printQueues, type QueueSearch, untilText } from './queue-list.ts'
-import { ClientRecipeSource, maintenanceOf, QueueSource } from './recipe-search.ts'
+import { ClientRecipeSource } from './recipe-search.ts'
 
 /** The maximum number of failed jobs that the overview lists. */
 const LISTED_MAX = 10
@@ -64,7 +60,7 @@ const SYNTAX = {
   operands: 'PATH',
   description: `Counts the waiting, running, delayed and failed jobs of the queue at PATH, and lists the ${LISTED_MAX} oldest failed ones with their reasons.
 It also lists the ${RUNNING_MAX} jobs that have been running longest, with their workers, and shows the queue's pause, its limits and the age of its oldest job.
-If PATH is not a queue, it lists all queues below it with their counts, pauses, limits and ages.
+If PATH is not a queue, it lists all queues below it with their counts, pauses, limits and ages, and refuses every action. If PATH is a queue, it only names the queues below it.
 JOB is the id or the path of a job. --job, --cancel and --run-now also take key=KEY with a deduplication key, and --requeue and --discard the word all.
 In a PriorityQueue whose priorities are timestamps, jobs with a future one are counted as delayed instead of waiting.`,
   options: {
@@ -125,19 +121,18 @@ export async function runQueue(args: readonly string[], environment: Environment
     const isMissing = (await client.exists(path)) === null
     if (isMissing)
       environment.error(`${shownText(path)} does not exist: the path is wrong, or the servers have removed an empty queue\n`)
-    const below = await queuesBelow(client, path)
-    const isParent = below !== null && (below.paths.length > 0 || queue === null)
-    if (isParent && actions.length === 0) {
-      await printQueues(client, path, below, values.json === true, environment)
+    const found = await findQueues(client, path)
+    const isSetting = values.pause || values.resume || limits !== null
+    if (queue === null || isParentOfQueues(path, found, isSetting)) {
+      if (actions.length > 0) throw parentError(path, found)
+      await printQueues(client, path, found, values.json === true, environment)
       return 0
     }
-    if (queue === null || (isParent && !(await mayChangeSetting(client, queue, below, values, limits))))
-      throw new CommandError(
-        `${below === null ? '' : noQueueText(path, below)}Nothing was changed. Name one of these queues${queue === null ? '' : `. If ${shownText(path)} is an empty queue itself, create ${shownText(path)}/${ENTRIES_DIRECTORY} first`}`,
-      )
-    if (values.pause || values.resume) return await pauseOrResume(client, queue, below === null, durationMs, values, environment)
-    if (limits !== null) return await setLimits(client, queue, below === null, limits, values, environment)
-    if (below !== null && !isMissing) environment.error(noQueueText(path, below))
+    if (found.isQueue && found.paths.length > 0)
+      environment.error(`This covers only the queue ${shownText(path)}. Queues below it:\n${queuesText(found)}`)
+    if (limits !== null) return await setLimits(client, queue, found.isQueue, limits, values, environment)
+    if (isSetting) return await pauseOrResume(client, queue, found.isQueue, durationMs, values, environment)
+    if (!found.isQueue && !isMissing) environment.error(noQueueText(path, found))
     if (values.job !== undefined) return await showJob(queue, values.job, values, environment)
     if (values.empty) return await emptyQueue(queue, values, environment)
     for (const action of ['cancel', 'run-now'] as const)
@@ -220,47 +215,34 @@ function checkJobs(path: string, values: Options): void {
   }
 }
 
-/** The queues below `path`, or null if it is a queue itself. */
-async function queuesBelow(client: ZooKeeper, path: string): Promise<QueueSearch | null> {
-  // An ordinary queue needs no search. An `entries` without a sibling of the recipe may be anything, such as another queue.
-  const isInUse = async (): Promise<boolean> =>
-    (await hasChild(client, path, ENTRIES_DIRECTORY)) && (await hasChild(client, path, CLAIMS_DIRECTORY))
-  if (path !== '/' && (await isInUse())) return null
-  return await findQueues(client, path)
+/** An action on a parent of queues would seem to work, and reach none of them. */
+function isParentOfQueues(path: string, { isQueue, paths }: QueueSearch, isSetting: boolean): boolean {
+  if (isQueue) return false
+  // An idle queue may have nothing left but the empty directory of its failed jobs, and can still be paused and limited.
+  return paths.some((each) => !isSetting || each !== `${path}/${DEAD_LETTER_DIRECTORY}`)
 }
 
-/**
- * Whether the command changes a pause or limits, and may do so above queues. The recipe's rule decides whether the path is a queue itself,
- * but the command's search goes further. A setting that exists can always be removed.
- */
-async function mayChangeSetting(
-  client: ZooKeeper,
-  queue: DelayQueue,
-  below: QueueSearch,
-  values: Options,
-  limits: Partial<QueueLimits> | null,
-): Promise<boolean> {
-  const { path } = queue
-  if (!values.pause && !values.resume && limits === null) return false
-  if (below.paths.every((each) => each === `${path}/${DEAD_LETTER_DIRECTORY}`) || (await maintenanceOf(queue).hasParts()))
-    return true
-  if (values.resume) return (await hasChild(client, path, PAUSE_NODE)) || (await hasChild(client, path, TIMED_PAUSE_NODE))
-  return limits !== null && Object.values(limits).every((limit) => limit === null) && (await hasChild(client, path, LIMITS_NODE))
-}
-
-/** Also true if the child may not be read. */
-async function hasChild(client: ZooKeeper, path: string, name: string): Promise<boolean> {
-  return (await client.exists(`${path}/${name}`).catch(ignoreErrorCodes('NO_AUTH'))) !== null
+function parentError(path: string, found: QueueSearch): CommandError {
+  const refusal = `${noQueueText(path, found)}Nothing was changed. Name one of these queues`
+  if (path === '/') return new CommandError(refusal)
+  const shown = shownText(path)
+  return new CommandError(`${refusal}. If ${shown} is an empty queue itself, create ${shown}/${ENTRIES_DIRECTORY} first`)
 }
 
 /** A queue can be paused or limited before its first job. But a wrong path must not look like a stopped queue. */
 async function warnOfUnusedQueue(client: ZooKeeper, path: string, verb: string, environment: Environment): Promise<void> {
-  const names = (await new QueueSource(client, Number.POSITIVE_INFINITY).children(path)) ?? []
-  if (names.some((name) => FLAT_JOB.test(name) || parseJobName(name) !== null))
+  if (await hasJobsAsChildren(client, path))
     throw new CommandError(
       `The children of ${shownText(path)} are jobs, so a worker could take a new child for one. Name the queue above entries. kazoo's Queue and Curator's queues cannot be ${verb}`,
     )
   environment.error(`Warning: ${shownText(path)} has no jobs. Check that it is the path of the queue\n`)
+}
+
+async function hasJobsAsChildren(client: ZooKeeper, path: string): Promise<boolean> {
+  const source = new ClientRecipeSource(client, Number.POSITIVE_INFINITY)
+  if (await source.isBacklog(path)) return true
+  const names = (await source.children(path)) ?? []
+  return names.some((name) => FLAT_JOB.test(name) || parseJobName(name) !== null)
 }
 
 async function setLimits(
@@ -372,12 +354,14 @@ function overviewText(counts: JobCounts, pause: PauseState, limits: QueueState['
   return lines.join('')
 }
 
-function noQueueText(path: string, { paths, gapText }: QueueSearch): string {
-  const lines = [
-    `${path} is no queue, or an unused one. ${paths.length === 0 ? 'No queue was found below it.' : 'Queues below it:'}`,
-    ...paths.slice(0, QUEUES_MAX).map((queue) => `  ${queue}`),
-  ]
-  return `${lines.map(shownText).join('\n')}\n${moreText(paths.length - QUEUES_MAX)}${gapText}`
+function noQueueText(path: string, found: QueueSearch): string {
+  const below = found.paths.length === 0 ? 'No queue was found below it.' : 'Queues below it:'
+  return `${shownText(path)} is no queue, or an unused one. ${below}\n${queuesText(found)}`
+}
+
+function queuesText({ paths, gapText }: QueueSearch): string {
+  const lines = paths.slice(0, QUEUES_MAX).map((queue) => `  ${shownText(queue)}\n`)
+  return `${lines.join('')}${moreText(paths.length - QUEUES_MAX)}${gapText}`
 }
 
 function moreText(count: number): string {

@@ -4,16 +4,16 @@ import { decodeText, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import { baseName, childPath, parentPath } from '@tskeeper/protocol'
 import { hexText } from '@tskeeper/protocol/basics'
 import { ENTRIES_DIRECTORY } from '@tskeeper/protocol/layouts'
-import type { QueueMaintenance, QueueSummary } from '@tskeeper/protocol/queues'
+import type { JobQueries, JobQuery, QueueMaintenance } from '@tskeeper/protocol/queues'
 import {
   displayTextOfNodeData,
   isQueuePartName,
   isRecipeLeafName,
   type LineState,
   LineStateReader,
+  type QueueSource,
   QueueStateReader,
   type RecipeNodeInfo,
-  type RecipeNodeSource,
 } from '@tskeeper/protocol/recipe-state'
 import { DelayQueue } from '@tskeeper/recipes'
 import { forEachConcurrently } from '../subtree/tree-walk.ts'
@@ -69,21 +69,16 @@ export async function searchLocks(
 }
 
 /** The sorted paths of the queues at or below `top`. It does not search the nodes that belong to a queue. */
-export async function searchQueues(source: QueueSource, top: string): Promise<string[]> {
+export async function searchQueues(source: ClientRecipeSource, top: string): Promise<string[]> {
+  const reader = new QueueStateReader(source, 0)
   const found: string[] = []
+  if (await source.isBacklog(top)) return found
   await walk(source, top, async (path, names) => {
-    if (!(await isQueue(source, path, names))) return names
+    if (!(await reader.isQueue(path, names))) return names
     found.push(path)
     return names.filter((name) => !isQueuePartName(name))
   })
   return found.sort()
-}
-
-/** `names` are the children of `path`. */
-export async function isQueue(source: QueueSource, path: string, names: readonly string[]): Promise<boolean> {
-  if ((await new QueueStateReader(source, 0).queue(path, names, 0)) !== null) return true
-  // `QueueStateReader` recognizes a queue by its job names. Also accept an entries directory that is empty or cannot be listed.
-  return names.includes(ENTRIES_DIRECTORY) && !(await source.list(childPath(path, ENTRIES_DIRECTORY)))?.length
 }
 
 /** The recipes' declarations leave out this internal member. */
@@ -135,10 +130,10 @@ async function walk(
   }
 }
 
-export class ClientRecipeSource implements RecipeNodeSource {
+export class ClientRecipeSource implements QueueSource {
   readonly leftOut: Map<string, SkippedSubtree> = new Map()
   readonly limit: number
-  protected readonly client: ZooKeeper
+  private readonly client: ZooKeeper
 
   constructor(client: ZooKeeper, limit: number) {
     this.client = client
@@ -191,38 +186,26 @@ export class ClientRecipeSource implements RecipeNodeSource {
     }
   }
 
+  ask<Kind extends keyof JobQueries>(
+    queue: string,
+    query: JobQuery<Kind> & { readonly kind: Kind },
+  ): Promise<JobQueries[Kind]['answer'] | null> {
+    const answer = maintenanceOf(new DelayQueue(this.client, queue)).ask<Kind>(query)
+    return answer.catch((error: unknown) => this.denied(childPath(queue, ENTRIES_DIRECTORY), error))
+  }
+
+  /** Whether the node is the `entries` of a queue, and holds jobs. Those may be too many to list. */
+  async isBacklog(path: string): Promise<boolean> {
+    const queue = parentPath(path)
+    if (baseName(path) !== ENTRIES_DIRECTORY || queue === '/') return false
+    return ((await this.ask(queue, { kind: 'size' })) ?? 0) > 0
+  }
+
   /** Does nothing: each read already yields to the event loop while it waits for the server. */
   async pause(): Promise<void> {}
 
-  protected denied(path: string, error: unknown): null {
+  private denied(path: string, error: unknown): null {
     if (!isZooKeeperError(error, 'NO_AUTH')) throw error
     return this.leaveOut(path, 'no permission', null)
-  }
-}
-
-/** Gives only the first jobs of a queue whose servers have an index. They suffice to recognize it, and `summaries` has its counts. */
-export class QueueSource extends ClientRecipeSource {
-  /** By the queue's path. */
-  readonly summaries: Map<string, QueueSummary> = new Map()
-
-  override children(path: string): Promise<readonly string[] | null> {
-    return this.firstJobsOr(path, () => super.children(path))
-  }
-
-  override list(path: string): Promise<readonly string[] | null> {
-    return this.firstJobsOr(path, () => super.list(path))
-  }
-
-  private async firstJobsOr(path: string, list: () => Promise<readonly string[] | null>): Promise<readonly string[] | null> {
-    const queue = parentPath(path)
-    if (baseName(path) !== ENTRIES_DIRECTORY || queue === '/') return await list()
-    try {
-      const summary = await maintenanceOf(new DelayQueue(this.client, queue)).summary()
-      if (!summary?.firstNames.length) return await list()
-      this.summaries.set(queue, summary)
-      return summary.firstNames
-    } catch (error) {
-      return this.denied(path, error)
-    }
   }
 }

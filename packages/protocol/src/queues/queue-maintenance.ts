@@ -1,12 +1,10 @@
 // What `tskeeper queue` needs of a queue beyond its API. The recipes' declarations leave out internal members, so their type stands here.
 
-import type { JobState } from './job-queries.ts'
+import type { JobQueries, JobQuery } from './job-queries.ts'
 
 export interface QueueMaintenance {
-  /** The counts and the names of the first few jobs. Null unless the servers have an index, so it never lists the queue. */
-  summary(): Promise<QueueSummary | null>
-  /** Whether `pause` and `setLimits` take the path for a queue, whatever lies below it. */
-  hasParts(): Promise<boolean>
+  /** Answers from the member's index, or else from a listing. */
+  ask<Kind extends keyof JobQueries>(query: JobQuery<Kind> & { readonly kind: Kind }): Promise<JobQueries[Kind]['answer']>
   /** Deletes the jobs that are waiting or delayed at the start. */
   readonly cancelAll: (progress: JobProgress) => Promise<void>
   /**
@@ -15,8 +13,6 @@ export interface QueueMaintenance {
    */
   changeFailed(action: 'requeue' | 'discard', words: readonly string[], progress: JobProgress): Promise<string[]>
 }
-
-export type QueueSummary = Readonly<Record<JobState, number>> & { readonly firstNames: readonly string[] }
 
 export interface JobProgress {
   /** Called before all jobs are changed, with their number. Jobs that come later stay. A rejection cancels the change. */

@@ -1,8 +1,18 @@
-// Tells from its nodes which jobs a queue has, and whether it is paused or limited.
+// Tells whether a node is a queue, which jobs it has, and whether it is paused or limited. `job-queries.ts` counts and orders the jobs.
+// Every rank counts as a due time. That suits all kinds of queue, because a priority is a time in the distant past.
 
 import * as layouts from '../layouts/index.ts'
 import { baseName, childPath, PIN_NAME, parentPath } from '../paths.ts'
-import { DATA_BYTES_MAX, NAME_LENGTH_MAX, RecipeReader, SLICE_NAMES } from './recipe-reader.ts'
+import type { JobQueries, JobQuery, JobState } from '../queues/job-queries.ts'
+import { DATA_BYTES_MAX, NAME_LENGTH_MAX, type RecipeNodeSource, RecipeReader } from './recipe-reader.ts'
+
+export interface QueueSource extends RecipeNodeSource {
+  /** Answers from the queue's index, or else from a listing. Null if a directory may not be read, or is too large to list. */
+  ask<Kind extends keyof JobQueries>(
+    queue: string,
+    query: JobQuery<Kind> & { readonly kind: Kind },
+  ): Promise<JobQueries[Kind]['answer'] | null>
+}
 
 export interface PauseState {
   /** Null if the pause may not be read. */
@@ -94,15 +104,16 @@ const CLAIMS_READ_MAX = 5000
 /** The length of the UUID and the space that precede the worker's name in a claim. */
 const CLAIM_MARK_LENGTH = 37
 const INVALID_TEXT_LENGTH_MAX = 200
-const PAUSE_NODES: readonly string[] = [layouts.PAUSE_NODE, layouts.TIMED_PAUSE_NODE]
+/** How many jobs of a directory `failed` are searched for one that has failed. */
+const FAILED_SAMPLE_JOBS = 32
+const SETTING_NODES = [layouts.PAUSE_NODE, layouts.TIMED_PAUSE_NODE, layouts.LIMITS_NODE]
 const QUEUE_PARTS = new Set([
   layouts.ENTRIES_DIRECTORY,
   layouts.CLAIMS_DIRECTORY,
   layouts.WAITING_DIRECTORY,
   layouts.RECEIPTS_DIRECTORY,
   layouts.DEAD_LETTER_DIRECTORY,
-  ...PAUSE_NODES,
-  layouts.LIMITS_NODE,
+  ...SETTING_NODES,
   layouts.ADMISSIONS_NODE,
   PIN_NAME,
 ])
@@ -113,50 +124,33 @@ export function isQueuePartName(name: string): boolean {
   return QUEUE_PARTS.has(name)
 }
 
-export class QueueStateReader extends RecipeReader {
-  /** Reads a queue's state; null for other nodes. Like `tskeeper queue`, it treats a priority as a due time in the distant past. */
-  async queue(path: string, names: readonly string[], nowMs: number, request?: JobPageRequest): Promise<QueueReading | null> {
-    const { ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY, LIMITS_NODE } = layouts
-    if (
-      ![ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY, ...PAUSE_NODES, LIMITS_NODE].some((name) =>
-        names.includes(name),
-      )
-    )
-      return null
-    // List the claims first, so that a large backlog cannot exhaust the source's listing limit before them.
-    const claims = await this.jobsIn(path, CLAIMS_DIRECTORY)
-    const entries = await this.jobsIn(path, ENTRIES_DIRECTORY)
-    const failed = await this.jobsIn(path, `${DEAD_LETTER_DIRECTORY}/${ENTRIES_DIRECTORY}`)
-    const sampleOf = (directory: string): layouts.JobName[] =>
-      [layouts.parseJobName(this.source.anyChild?.(childPath(path, directory)) ?? '')].filter((job) => job !== null)
-    // A parent of queues may have one that is named `failed`. The names of its jobs show that they have not failed.
-    const hasFailures = (failed ?? sampleOf(`${DEAD_LETTER_DIRECTORY}/${ENTRIES_DIRECTORY}`)).some(
-      (job) => layouts.nameBeforeFailure(job) !== null,
-    )
-    const hasJobs = hasFailures || (claims?.length ?? 0) > 0 || (entries ?? sampleOf(ENTRIES_DIRECTORY)).length > 0
-    const isSetUp =
-      names.includes(ENTRIES_DIRECTORY) && [CLAIMS_DIRECTORY, layouts.RECEIPTS_DIRECTORY].some((name) => names.includes(name))
-    if (!hasJobs && !isSetUp && !(await this.hasOnlySettings(path, names))) return null
-    const claimed = new Set(claims?.map(({ name }) => name))
-    const open = claims && entries && (await this.parsed(entries, (entry) => (claimed.has(entry.name) ? null : entry)))
-    const waiting = open?.filter((entry) => layouts.dueMs(entry, true) <= nowMs).length ?? null
+export class QueueStateReader extends RecipeReader<QueueSource> {
+  /**
+   * A node is a queue if it has a pause, limits, a failed job, or an `entries` that is empty, unreadable or holds jobs.
+   * `names` are its children. They save reads, and are null if they are not known.
+   */
+  async isQueue(path: string, names: readonly string[] | null): Promise<boolean> {
+    if (path === '/') return false
+    const mayHave = (name: string): boolean => names === null || names.includes(name)
+    for (const name of SETTING_NODES.filter(mayHave)) if ((await this.source.node(childPath(path, name))) !== null) return true
+    if (mayHave(layouts.ENTRIES_DIRECTORY) && (await this.hasJobDirectory(path))) return true
+    return mayHave(layouts.DEAD_LETTER_DIRECTORY) && (await this.hasFailedJob(path))
+  }
+
+  /** The counts and settings of a queue. Without `request`, it also lists the oldest running and failed jobs. */
+  async queue(path: string, nowMs: number, request?: JobPageRequest): Promise<QueueReading> {
     const hasLists = this.listedMax > 0 && request === undefined
     const state: QueueState = {
       kind: 'queue',
       path,
-      waiting,
-      running: open === null || entries === null ? (claims?.length ?? null) : entries.length - open.length,
-      delayed: open === null || waiting === null ? null : open.length - waiting,
-      failed: failed?.length ?? (await this.childCount(childPath(path, `${DEAD_LETTER_DIRECTORY}/${ENTRIES_DIRECTORY}`))),
-      total: entries?.length ?? (await this.childCount(childPath(path, ENTRIES_DIRECTORY))),
-      oldestAgeMs: await this.oldestAgeMs(path, entries ?? [], nowMs),
-      ...(PAUSE_NODES.some((name) => names.includes(name)) ? await this.pause(path, nowMs) : NO_PAUSE),
-      limits: names.includes(LIMITS_NODE) ? await this.limits(path) : layouts.NO_LIMITS,
-      runningJobs: hasLists ? await this.runningJobs(path, claims ?? []) : [],
-      failures: hasLists ? await this.failures(path, failed ?? []) : [],
+      ...(await this.counts(path, nowMs)),
+      failed: await this.size(deadLettersOf(path)),
+      ...(await this.pause(path, nowMs)),
+      limits: await this.limits(path),
+      runningJobs: hasLists ? await this.runningJobs(path) : [],
+      failures: hasLists ? await this.failures(path) : [],
     }
-    const jobsByState = { waiting: open, delayed: open, running: claims, failed }
-    return { state, page: request ? await this.page(path, jobsByState[request.state], nowMs, request) : null }
+    return { state, page: request === undefined ? null : await this.page(path, nowMs, request) }
   }
 
   /** Whether the node holds the failed jobs of its parent. It has a queue's layout, and a real queue may have its name. */
@@ -170,11 +164,11 @@ export class QueueStateReader extends RecipeReader {
   /** The failure of the job at `path`, with the path of its queue. Null if the node is no failed job. */
   async failureAt(path: string): Promise<(JobFailure & { readonly queue: string }) | null> {
     const suffix = `/${layouts.DEAD_LETTER_DIRECTORY}/${layouts.ENTRIES_DIRECTORY}`
-    const entry = parentPath(path).endsWith(suffix) ? layouts.parseJobName(baseName(path)) : null
+    const job = parentPath(path).endsWith(suffix) ? layouts.parseJobName(baseName(path)) : null
     // A real queue may be named `failed`. The names of its jobs show that they have not failed.
-    if (entry === null || layouts.nameBeforeFailure(entry) === null) return null
+    if (job === null || layouts.nameBeforeFailure(job) === null) return null
     const queue = parentPath(path).slice(0, -suffix.length) || '/'
-    const failure = await this.failure(queue, entry)
+    const failure = await this.failure(queue, job)
     return failure && { ...failure, queue }
   }
 
@@ -196,70 +190,88 @@ export class QueueStateReader extends RecipeReader {
     return layouts.parseLimits(node.text) ?? { invalidText: node.text.slice(0, INVALID_TEXT_LENGTH_MAX) }
   }
 
-  /** Reads two jobs at most: the oldest by the time in its id, and the first due one whose id tells nothing, as after `runNow`. */
-  private async oldestAgeMs(queue: string, entries: readonly layouts.JobName[], nowMs: number): Promise<number | null> {
-    let timed: layouts.JobName | undefined
-    let other: layouts.JobName | undefined
-    for (const entry of entries) {
-      if (entry.idTimeMs > 0 && entry.idTimeMs <= nowMs) timed = timed && timed.idTimeMs <= entry.idTimeMs ? timed : entry
-      else if (layouts.dueMs(entry, true) <= nowMs) other = other && other.sequence <= entry.sequence ? other : entry
+  private async hasJobDirectory(queue: string): Promise<boolean> {
+    const path = childPath(queue, layouts.ENTRIES_DIRECTORY)
+    const directory = await this.source.node(path)
+    if (directory === null) return false
+    if (directory === 'unreadable' || directory.childCount === 0) return true
+    const hasOnlyPin = directory.childCount === 1 && (await this.source.node(childPath(path, PIN_NAME))) !== null
+    return hasOnlyPin || (await this.source.ask(queue, { kind: 'size' })) !== 0
+  }
+
+  /** A parent of queues may have one that is named `failed`. The names of its jobs show that they have not failed. */
+  private async hasFailedJob(queue: string): Promise<boolean> {
+    const jobs = await this.firstJobs(deadLettersOf(queue), 'all', FAILED_SAMPLE_JOBS)
+    return jobs?.some((job) => layouts.nameBeforeFailure(job) !== null) ?? false
+  }
+
+  private async counts(queue: string, nowMs: number): Promise<Pick<QueueState, JobState | 'total' | 'oldestAgeMs'>> {
+    const answer = await this.source.ask(queue, { kind: 'count', nowMs, isRankTime: true })
+    if (answer === null) {
+      const claims = await this.source.list(childPath(queue, layouts.CLAIMS_DIRECTORY))
+      const running = claims && (await this.parsed(claims, layouts.parseJobName)).length
+      return { waiting: null, running, delayed: null, total: await this.size(queue), oldestAgeMs: null }
     }
+    const { waiting, running, delayed } = answer
+    return {
+      waiting,
+      running,
+      delayed,
+      total: waiting + running + delayed,
+      oldestAgeMs: await this.oldestAgeMs(queue, answer, nowMs),
+    }
+  }
+
+  private async size(queue: string): Promise<number | null> {
+    return (
+      (await this.source.ask(queue, { kind: 'size' })) ?? (await this.childCount(childPath(queue, layouts.ENTRIES_DIRECTORY)))
+    )
+  }
+
+  private async oldestAgeMs(queue: string, counts: JobQueries['count']['answer'], nowMs: number): Promise<number | null> {
     const ages: number[] = []
-    for (const entry of [timed, other].filter((each) => each !== undefined)) {
-      const node = await this.facts(childPath(queue, `${layouts.ENTRIES_DIRECTORY}/${entry.name}`))
-      if (node !== null) ages.push(nowMs - layouts.firstDueMs(entry, node.ctimeMs, true))
+    for (const job of await this.parsed([...counts.oldest, ...counts.eldest], layouts.parseJobName)) {
+      const node = await this.facts(jobPath(queue, job.name))
+      if (node !== null) ages.push(nowMs - layouts.firstDueMs(job, node.ctimeMs, true))
     }
-    return ages.length === 0 ? null : Math.max(0, ...ages)
+    // Clocks differ, so even a job that is due can have a negative age.
+    const hasBeenDue = counts.waiting + counts.running > 0 || ages.some((ageMs) => ageMs >= 0)
+    return hasBeenDue && ages.length > 0 ? Math.max(0, ...ages) : null
   }
 
-  /** Whether the node is a paused or limited queue without jobs, whose directories the servers may have deleted. */
-  private async hasOnlySettings(path: string, names: readonly string[]): Promise<boolean> {
-    if (!names.every(isQueuePartName)) return false
-    if (names.includes(layouts.LIMITS_NODE) || names.includes(layouts.TIMED_PAUSE_NODE)) return true
-    if (!names.includes(layouts.PAUSE_NODE)) return false
-    const node = await this.facts(childPath(path, layouts.PAUSE_NODE))
-    return node?.text === '' && node.childCount === 0 && node.session === null
+  private async page(queue: string, nowMs: number, { state, after }: JobPageRequest): Promise<JobPage | null> {
+    // One more job shows whether there is another page.
+    const count = this.listedMax + 1
+    const found =
+      state === 'failed'
+        ? await this.firstJobs(deadLettersOf(queue), 'all', count, after)
+        : await this.firstJobs(queue, state, count, after, nowMs)
+    if (found === null) return null
+    const listed = found.slice(0, this.listedMax)
+    const jobs = await this.inWindows(listed, (job) =>
+      state === 'failed' ? this.pagedFailure(queue, job) : this.pagedJob(queue, job, state),
+    )
+    const next = found.length > listed.length ? (listed.at(-1)?.name ?? null) : null
+    return { state, jobs: jobs.filter((job) => job !== null), next }
   }
 
-  /** `entries` are the jobs in the requested state. Waiting and delayed jobs come together. */
-  private async page(
-    queue: string,
-    entries: readonly layouts.JobName[] | null,
-    nowMs: number,
-    { state, after }: JobPageRequest,
-  ): Promise<JobPage | null> {
-    if (entries === null) return null
-    const dueMs = (entry: layouts.JobName): number => layouts.dueMs(entry, true)
-    const compare = (left: layouts.JobName, right: layouts.JobName): number =>
-      (state === 'delayed' ? dueMs(left) - dueMs(right) : 0) || layouts.compareJobs(left, right)
-    const isListed = (entry: layouts.JobName): boolean =>
-      (state === 'running' || state === 'failed' || dueMs(entry) > nowMs === (state === 'delayed')) &&
-      (after === null || compare(after, entry) < 0)
-    const rest = await this.parsed(entries, (entry) => (isListed(entry) ? entry : null))
-    const first = await this.firstJobs(rest, this.listedMax, compare)
-    const jobs = await this.inWindows(first, async (entry): Promise<PagedJob[]> => {
-      if (state === 'failed') {
-        const failure = await this.failure(queue, entry)
-        if (failure === null) return []
-        return [
-          {
-            ...unclaimedJob(queue, entry.name),
-            path: failure.path,
-            queuedAtMs: null,
-            firstDueMs: null,
-            dueMs: dueMs(entry),
-            failure,
-          },
-        ]
-      }
-      const job = state === 'running' ? await this.claimedJob(queue, entry.name) : unclaimedJob(queue, entry.name)
-      const node = job && (await this.source.node(job.path))
-      if (job === null || node === null) return []
-      const queuedAtMs = node === 'unreadable' ? null : node.ctimeMs
-      const firstDueMs = queuedAtMs === null ? null : layouts.firstDueMs(entry, queuedAtMs, true)
-      return [{ ...job, queuedAtMs, firstDueMs, dueMs: dueMs(entry) }]
-    })
-    return { state, jobs: jobs.flat(), next: rest.length > first.length ? (first.at(-1)?.name ?? null) : null }
+  /** Null if the job is gone. */
+  private async pagedJob(queue: string, job: layouts.JobName, state: JobState): Promise<PagedJob | null> {
+    const described = state === 'running' ? await this.claimedJob(queue, job.name) : unclaimedJob(queue, job.name)
+    if (described === null) return null
+    const node = await this.source.node(described.path)
+    if (node === null) return null
+    const queuedAtMs = node === 'unreadable' ? null : node.ctimeMs
+    const firstDueMs = queuedAtMs === null ? null : layouts.firstDueMs(job, queuedAtMs, true)
+    return { ...described, queuedAtMs, firstDueMs, dueMs: layouts.dueMs(job, true) }
+  }
+
+  /** Null if the job is gone. */
+  private async pagedFailure(queue: string, job: layouts.JobName): Promise<PagedJob | null> {
+    const failure = await this.failure(queue, job)
+    if (failure === null) return null
+    const described = unclaimedJob(deadLettersOf(queue), job.name)
+    return { ...described, queuedAtMs: null, firstDueMs: null, dueMs: layouts.dueMs(job, true), failure }
   }
 
   /** Null if the job has no claim. */
@@ -275,55 +287,67 @@ export class QueueStateReader extends RecipeReader {
   }
 
   /** The jobs of a queue that have been running longest. */
-  async runningJobs(queue: string, known?: readonly layouts.JobName[]): Promise<RunningJob[]> {
-    const claims = await this.firstJobs(known ?? (await this.jobsIn(queue, layouts.CLAIMS_DIRECTORY)) ?? [], CLAIMS_READ_MAX)
-    const jobs = await this.inWindows(claims, async ({ name }) => (await this.claimedJob(queue, name)) ?? [])
+  async runningJobs(queue: string): Promise<RunningJob[]> {
+    const running = (await this.firstJobs(queue, 'running', CLAIMS_READ_MAX)) ?? []
+    const jobs = await this.inWindows(running, ({ name }) => this.claimedJob(queue, name))
     const startOf = (job: RunningJob): number => job.startedAtMs ?? Number.MAX_SAFE_INTEGER
-    const byAge = jobs.flat().sort((left, right) => startOf(left) - startOf(right))
-    // Skip claims whose entry an operator has deleted, as the counts do.
-    const ifPresent = async (job: RunningJob) => ((await this.source.node(job.path)) === null ? [] : job)
-    return (await this.inWindows(byAge.slice(0, this.listedMax), ifPresent)).flat()
+    const byAge = jobs.filter((job) => job !== null).sort((left, right) => startOf(left) - startOf(right))
+    return byAge.slice(0, this.listedMax)
   }
 
-  private async failures(queue: string, entries: readonly layouts.JobName[]): Promise<JobFailure[]> {
-    const first = await this.firstJobs(entries, this.listedMax)
-    return (await this.inWindows(first, async (entry) => (await this.failure(queue, entry)) ?? [])).flat()
+  private async failures(queue: string): Promise<JobFailure[]> {
+    const jobs = (await this.firstJobs(deadLettersOf(queue), 'all', this.listedMax)) ?? []
+    const failures = await this.inWindows(jobs, (job) => this.failure(queue, job))
+    return failures.filter((failure) => failure !== null)
   }
 
   /** Null if the job is gone. */
-  private async failure(queue: string, entry: layouts.JobName): Promise<JobFailure | null> {
-    const failed = childPath(queue, layouts.DEAD_LETTER_DIRECTORY)
-    const job = { id: jobIdOf(entry.name), path: `${failed}/${layouts.ENTRIES_DIRECTORY}/${entry.name}` }
-    const node = await this.source.node(job.path)
+  private async failure(queue: string, job: layouts.JobName): Promise<JobFailure | null> {
+    const failed = deadLettersOf(queue)
+    const id = jobIdOf(job.name)
+    const path = jobPath(failed, job.name)
+    const node = await this.source.node(path)
+    if (node === null) return null
     // Hide the failure reason of an unreadable job, because the reason may quote the job's data.
-    if (node === null || node === 'unreadable') return node && { ...job, failedAtMs: null, reason: null }
-    const name = layouts.nameBeforeFailure(entry)
+    if (node === 'unreadable') return { id, path, failedAtMs: null, reason: null }
+    const name = layouts.nameBeforeFailure(job)
     const reason = name === null ? null : await this.facts(`${failed}/${REASONS_DIRECTORY}/${name}`, DATA_BYTES_MAX)
-    return { ...job, failedAtMs: (reason ?? node).ctimeMs, reason: reason?.text ?? null }
+    return { id, path, failedAtMs: (reason ?? node).ctimeMs, reason: reason?.text ?? null }
   }
 
-  private async jobsIn(queue: string, directory: string): Promise<layouts.JobName[] | null> {
-    const listed = await this.source.list(childPath(queue, directory))
-    return listed && this.parsed(listed, layouts.parseJobName)
-  }
-
-  /** Returns the first `count` jobs in queue order. Sorts in slices, because one sort of all jobs would stall the server. */
+  /** The first `count` jobs in a state. Only waiting and delayed jobs depend on `nowMs`. Null if the source has no answer. */
   private async firstJobs(
-    jobs: readonly layouts.JobName[],
+    queue: string,
+    state: JobState | 'all',
     count: number,
-    compare = layouts.compareJobs,
-  ): Promise<layouts.JobName[]> {
-    let first: layouts.JobName[] = []
-    for (let start = 0; start < jobs.length; start += SLICE_NAMES) {
-      if (start > 0) await this.source.pause()
-      first = [...first, ...jobs.slice(start, start + SLICE_NAMES)].sort(compare).slice(0, count)
+    after: layouts.JobName | null = null,
+    nowMs = 0,
+  ): Promise<layouts.JobName[] | null> {
+    const query = { kind: 'page', state, nowMs, isRankTime: true, zxid: null } as const
+    let names: string[] = []
+    let cursor = after?.name ?? null
+    for (;;) {
+      // A page can be short, because one query visits only so many jobs.
+      const page = await this.source.ask(queue, { ...query, after: cursor, count: count - names.length })
+      if (page === null) return null
+      names = names.concat(page.names)
+      if (page.next === null || names.length >= count) return await this.parsed(names.slice(0, count), layouts.parseJobName)
+      cursor = page.next
+      await this.source.pause()
     }
-    return first
   }
 }
 
 export const jobIdOf: typeof layouts.jobIdOf = layouts.jobIdOf
 
+function deadLettersOf(queue: string): string {
+  return childPath(queue, layouts.DEAD_LETTER_DIRECTORY)
+}
+
+function jobPath(queue: string, name: string): string {
+  return childPath(queue, `${layouts.ENTRIES_DIRECTORY}/${name}`)
+}
+
 function unclaimedJob(queue: string, name: string): RunningJob {
-  return { id: jobIdOf(name), path: childPath(queue, `${layouts.ENTRIES_DIRECTORY}/${name}`), session: null, startedAtMs: null }
+  return { id: jobIdOf(name), path: jobPath(queue, name), session: null, startedAtMs: null }
 }

@@ -6,8 +6,6 @@ export interface RecipeNodeSource {
   list(path: string): Promise<readonly string[] | null>
   /** Reads a node, or returns null if it is missing. `textLengthMax` is passed on to `displayTextOfNodeData`. */
   node(path: string, textLengthMax?: number): Promise<RecipeNodeInfo | 'unreadable' | null>
-  /** The name of any one child, which tells what a directory holds that is too large to list. */
-  anyChild?(path: string): string | null
   /** Yields to the event loop, so that other work can run. */
   pause(): Promise<void>
 }
@@ -44,12 +42,12 @@ export async function displayTextOfNodeData(
   return text.length > lengthMax ? `${text.slice(0, lengthMax).replace(/\p{Cs}$/u, '')}…` : text
 }
 
-export abstract class RecipeReader {
-  protected readonly source: RecipeNodeSource
+export abstract class RecipeReader<Source extends RecipeNodeSource = RecipeNodeSource> {
+  protected readonly source: Source
   protected readonly listedMax: number
 
   /** `listedMax` is the maximum length of each list in a result: holders, waiters, and the jobs of each state. */
-  constructor(source: RecipeNodeSource, listedMax: number) {
+  constructor(source: Source, listedMax: number) {
     this.source = source
     this.listedMax = listedMax
   }

@@ -150,6 +150,7 @@ export class ServerEndpoints implements ClientEndpoints {
       series: new MetricSeries(metrics, this.view, runtime),
       log,
       database: () => replica.database,
+      queues: () => replica.queues,
       connections: () => this.listener.connections,
       acceptClient: (connection, identities) => this.listener.take(connection, identities),
     }

@@ -21,8 +21,6 @@ import { retryAcrossSessions } from '../../session/retry.ts'
 import { WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
 import { failureReasonPath } from '../failure-reasons.ts'
 import { JobQueue } from '../job-queue.ts'
-import { hasQueueParts } from '../parent-of-queues.ts'
-import { QueuePaths } from '../queue-paths.ts'
 import { settingAcl } from '../queue-setting.ts'
 import { type JobLocation, type Removal, removeUnclaimed } from './cancel-jobs.ts'
 import { readFailedJob } from './job-inspection.ts'
@@ -32,7 +30,6 @@ import { NAMES_PAGE, pagesOf, type Steps, stepsOf } from './job-listing.ts'
 const COPIED_JOBS = 128
 /** How many jobs are changed at once, each in a transaction of its own. */
 const SINGLE_JOBS = 32
-const SUMMARY_NAMES = 32
 /** The size limit of a transaction with several jobs, far below the servers' request size limit. */
 const TRANSACTION_BYTES_MAX = 64 * 1024
 /** An operation's bytes in a transaction, apart from its path, data and ACL. */
@@ -43,25 +40,10 @@ type Progress = queues.JobProgress
 export function maintenanceOf<T>(queue: JobQueue<T>): queues.QueueMaintenance {
   const step = stepsOf(queue.zk, `maintaining ${queue.path}`, undefined)
   return {
-    summary: () => step((signal) => summaryOf(queue, signal)),
-    hasParts: () => step((signal) => hasQueueParts(queue.zk, queue.path, signal)),
+    ask: (query) => step((signal) => queue.extension.ask(query, signal)),
     cancelAll: (progress) => cancelAll(queue, step, progress),
     changeFailed: (action, words, progress) => changeFailed(queue, action, new Set(words), step, progress),
   }
-}
-
-async function summaryOf<T>(queue: JobQueue<T>, signal: AbortSignal): Promise<queues.QueueSummary | null> {
-  type Answer<Kind extends 'count' | 'page'> = queues.JobQueries[Kind]['answer']
-  const { extension } = queue
-  const clock = { nowMs: queue.zk.runtime.clock.nowMs(), isRankTime: queue.isRankTime }
-  const [counts, page] = await Promise.all([
-    extension.read<Answer<'count'>>({ kind: 'count', ...clock }, signal),
-    extension.read<Answer<'page'>>(
-      { kind: 'page', ...clock, state: 'all', after: null, count: SUMMARY_NAMES, zxid: null },
-      signal,
-    ),
-  ])
-  return counts && page && { waiting: counts.waiting, running: counts.running, delayed: counts.delayed, firstNames: page.names }
 }
 
 async function cancelAll<T>(queue: JobQueue<T>, step: Steps, progress: Progress): Promise<void> {

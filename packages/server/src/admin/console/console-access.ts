@@ -4,6 +4,7 @@ import type { Database, Identity } from '@tskeeper/core'
 import { addressText } from '@tskeeper/protocol/basics'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { ClientConnection } from '../../connections/listener/client-connection.ts'
+import type { QueueIndexes } from '../../queues/queue-indexes.ts'
 import type { NetworkConnection } from '../../runtime/network.ts'
 import type { Random } from '../../runtime/runtime.ts'
 import type { Authentication } from '../../security/auth/authentication.ts'
@@ -20,6 +21,7 @@ export interface ConsoleServerDeps {
   readonly series: MetricSeries
   readonly log: RecentLogBuffer
   readonly database: () => Database
+  readonly queues: () => QueueIndexes
   readonly connections: () => Iterable<ClientConnection>
   /** Attaches an in-process client connection with the given identities. */
   readonly acceptClient: (connection: NetworkConnection, identities: readonly Identity[]) => void

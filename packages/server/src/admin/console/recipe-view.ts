@@ -1,7 +1,9 @@
 // Reads the state of a recipe from the server's tree, with the operator's permissions.
 
 import { NodeField, nodesBelow, PointInTimeWalk } from '@tskeeper/core'
-import { hexText, NO_BYTES } from '@tskeeper/protocol/basics'
+import { hexText, NO_BYTES, type Timers } from '@tskeeper/protocol/basics'
+import { CLAIMS_DIRECTORY, ENTRIES_DIRECTORY } from '@tskeeper/protocol/layouts'
+import { answerQuery, JobIndex, type JobQueries, type JobQuery, showsClaims } from '@tskeeper/protocol/queues'
 import {
   displayTextOfNodeData,
   isQueuePartName,
@@ -9,16 +11,23 @@ import {
   type JobPageRequest,
   type LineState,
   LineStateReader,
+  type QueueSource,
   type QueueState,
   QueueStateReader,
   type RecipeNodeInfo,
-  type RecipeNodeSource,
 } from '@tskeeper/protocol/recipe-state'
-import { baseName, childPath, parentPath } from '@tskeeper/protocol/server'
+import { childPath, parentPath } from '@tskeeper/protocol/server'
+import type { QueueIndexes } from '../../queues/queue-indexes.ts'
+import { SCAN_MAX } from '../../queues/served-queue.ts'
 import type { JobView, RecipeReply, RecipeSearchReply, ServiceView } from './api.ts'
 import { Refused } from './refused-error.ts'
 import { isInstanceEnabled, serviceAddressOf } from './service-address.ts'
 import type { TreeSearchDeps } from './tree-search.ts'
+
+export interface RecipeViewDeps extends TreeSearchDeps {
+  readonly queues: () => QueueIndexes
+  readonly timers: Timers
+}
 
 /** The most holders that the page lists. The same limit applies to waiters, the jobs of each state, and instances. */
 const LISTED_MAX = 50
@@ -35,12 +44,17 @@ const SEARCHED_MAX = 10_000
 const SLICE_VISITS = 200
 /** The names listed between two pauses: about a millisecond of work. */
 const SLICE_NAMES = 1000
+/** The jobs indexed between two pauses. */
+const SLICE_JOBS = 100
+/** How often a request looks whether a queue's index has been built. */
+const BUILDING_POLL_MS = 20
+const NO_JOBS = new JobIndex()
 
 /** `list` asks for a page of a queue's jobs, in place of its oldest running and failed ones. */
 export async function describeRecipe(
   path: string,
   nowMs: number,
-  deps: TreeSearchDeps,
+  deps: RecipeViewDeps,
   list?: JobPageRequest,
 ): Promise<RecipeReply> {
   const source = new TreeSource(path, deps, NAMES_MAX)
@@ -49,7 +63,8 @@ export async function describeRecipe(
   const names = (await source.list(path)) ?? []
   const other = (await lines.line(path, names)) ?? (await lines.partitioner(path, names, SHARDS_MAX))
   const isDeadLetters = await queues.isDeadLetterDirectory(path, names)
-  const queue = other === null && !isDeadLetters ? await queues.queue(path, names, nowMs, list) : null
+  const isQueue = other === null && !isDeadLetters && (await queues.isQueue(path, names))
+  const queue = isQueue ? await queues.queue(path, nowMs, list) : null
   const recipe = other ?? queue?.state ?? null
   const page = queue?.page && {
     ...queue.page,
@@ -91,21 +106,22 @@ async function describeService(path: string, names: readonly string[], source: T
 }
 
 /** Searches the subtree level by level. Searching and counting have separate limits, so that a long queue hides no other. */
-export async function findRecipes(top: string, nowMs: number, deps: TreeSearchDeps): Promise<RecipeSearchReply> {
+export async function findRecipes(top: string, nowMs: number, deps: RecipeViewDeps): Promise<RecipeSearchReply> {
   const searching = new TreeSource(top, deps, SEARCHED_MAX)
   const counting = new TreeSource(top, deps, NAMES_MAX - SEARCHED_MAX)
   const queueReader = new QueueStateReader(counting, 0)
   const lockReader = new LineStateReader(counting, 1)
   const paths = [top]
-  const queues = [] as QueueState[]
+  const queues: QueueState[] = []
   // Each directory of a semaphore yields the same semaphore.
   const locks = new Map<string, LineState>()
   // The loop also visits the paths that it appends.
   for (const [index, path] of paths.entries()) {
     if (index % SLICE_VISITS === SLICE_VISITS - 1) await searching.pause()
     const names = (await searching.list(path)) ?? []
-    const queue = await queueReader.queue(path, names, nowMs)
-    if (queue !== null && queues.push(queue.state) > FOUND_MAX) break
+    const queue = (await queueReader.isQueue(path, names)) ? await queueReader.queue(path, nowMs) : null
+    if (queue !== null) queues.push(queue.state)
+    if (queues.length > FOUND_MAX) break
     const lock = locks.size > FOUND_MAX ? null : await lockReader.line(path, names)
     if (lock !== null) locks.set(lock.path, lock)
     if (queue !== null || lock !== null) await searching.pause()
@@ -126,16 +142,18 @@ function decode(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString()
 }
 
-class TreeSource implements RecipeNodeSource {
+class TreeSource implements QueueSource {
   isPartlyHidden = false
   isTooLarge = false
   private readonly top: string
-  private readonly deps: TreeSearchDeps
+  private readonly deps: RecipeViewDeps
   /** The paths read so far, whose ACLs `checkAgain` rechecks. */
   private readonly revealed = new Set<string>()
+  /** The queues that the server has refused an index, so that a request lists each directory once. */
+  private readonly listed = new Map<string, JobIndex | null>()
   private namesLeft: number
 
-  constructor(top: string, deps: TreeSearchDeps, namesMax: number) {
+  constructor(top: string, deps: RecipeViewDeps, namesMax: number) {
     this.namesLeft = namesMax
     this.top = top
     this.deps = deps
@@ -143,9 +161,8 @@ class TreeSource implements RecipeNodeSource {
 
   async list(path: string): Promise<readonly string[] | null> {
     const { tree, reader } = this.deps
-    const node = this.find(path)
+    const node = this.findDirectory(path)
     if (node === 0) return []
-    this.isPartlyHidden ||= node === null
     if (node === null) return null
     if (reader.countChildren(node) === 0) return []
     if (reader.countChildren(node) > this.namesLeft) {
@@ -172,18 +189,60 @@ class TreeSource implements RecipeNodeSource {
     }
   }
 
-  anyChild(path: string): string | null {
-    const { tree } = this.deps
-    const node = this.find(path)
-    if (node === 0 || node === null) return null
-    const names: string[] = []
-    const walk = new PointInTimeWalk(tree, nodesBelow(tree, node, false), (child) => void names.push(baseName(tree.path(child))))
-    try {
-      walk.advance()
-      return names[0] ?? null
-    } finally {
-      walk.close()
+  async ask<Kind extends keyof JobQueries>(
+    queue: string,
+    query: JobQuery<Kind> & { readonly kind: Kind },
+  ): Promise<JobQueries[Kind]['answer'] | null> {
+    const index = await this.indexOf(queue)
+    if (index === null) return null
+    if (showsClaims(query.kind) && this.findDirectory(childPath(queue, CLAIMS_DIRECTORY)) === null) return null
+    return answerQuery(index, query as JobQuery, SCAN_MAX, Number.POSITIVE_INFINITY) as JobQueries[Kind]['answer']
+  }
+
+  /** Null if the jobs may not be listed, or if they are too many for a listing and the server has no memory for their index. */
+  private async indexOf(queue: string): Promise<JobIndex | null> {
+    const path = childPath(queue, ENTRIES_DIRECTORY)
+    for (;;) {
+      const directory = this.findDirectory(path)
+      if (directory === null) return null
+      if (directory === 0 || this.deps.reader.countChildren(directory) === 0) return NO_JOBS
+      const indexes = this.deps.queues()
+      if (indexes.database.tree !== this.deps.tree)
+        throw new Refused('not serving', 'The server has loaded another tree. Try again.')
+      const opened = indexes.open(path)
+      if (opened === 'refused') return await this.listedIndexOf(queue)
+      if (opened !== 'building') return opened.index
+      await new Promise<void>((resolve) => this.deps.timers.after(BUILDING_POLL_MS, resolve))
+      await this.pause()
     }
+  }
+
+  private async listedIndexOf(queue: string): Promise<JobIndex | null> {
+    if (!this.listed.has(queue)) this.listed.set(queue, await this.buildIndex(queue))
+    return this.listed.get(queue) ?? null
+  }
+
+  private async buildIndex(queue: string): Promise<JobIndex | null> {
+    const claimsPath = childPath(queue, CLAIMS_DIRECTORY)
+    // `ask` answers nothing that shows hidden claims.
+    const claims = this.findDirectory(claimsPath) === null ? [] : await this.list(claimsPath)
+    const names = await this.list(childPath(queue, ENTRIES_DIRECTORY))
+    if (claims === null || names === null) return null
+    const claimed = new Set(claims)
+    const index = new JobIndex()
+    for (const [at, name] of names.entries()) {
+      if (at % SLICE_JOBS === SLICE_JOBS - 1) await this.pause()
+      index.add(name)
+      if (claimed.has(name)) index.setClaim(name, true)
+    }
+    return index
+  }
+
+  /** Like `find`, for a node whose children the request needs. */
+  private findDirectory(path: string): number | null {
+    const node = this.find(path)
+    if (node === null) this.isPartlyHidden = true
+    return node
   }
 
   /** A view of the node's data, valid until the next write. Null if the node is missing or unreadable. */

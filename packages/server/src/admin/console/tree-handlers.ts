@@ -14,13 +14,13 @@ import {
   readOnlyCallOf,
 } from './api-call.ts'
 import { connectOptionsOf } from './ensemble-status.ts'
-import { describeRecipe, findRecipes } from './recipe-view.ts'
+import { describeRecipe, findRecipes, type RecipeViewDeps } from './recipe-view.ts'
 import { Refused } from './refused-error.ts'
 import { eventStreamResponse, response } from './responses.ts'
 import { streamSubtreeChanges } from './subtree-feed.ts'
 import { noSuchNode, requireLogin, requireReadableNode, treeReaderFor } from './tree-access.ts'
 import { exportTree, requireExportable } from './tree-export.ts'
-import { searchTree, type TreeSearchDeps } from './tree-search.ts'
+import { searchTree } from './tree-search.ts'
 
 /** The default and maximum number of children on a page. */
 const CHILDREN_MAX = 500
@@ -77,12 +77,12 @@ function readNode(deps: ConsoleDeps, call: ApiCall): NodeReply {
   return tree.node(path, requireReadableNode(tree, path), integerOrDefault(query.get('bytes'), DISPLAYED_DATA_BYTES))
 }
 
-function recipeArguments(deps: ConsoleDeps, call: ApiCall): [path: string, nowMs: number, TreeSearchDeps] {
+function recipeArguments(deps: ConsoleDeps, call: ApiCall): [path: string, nowMs: number, RecipeViewDeps] {
   const reader = treeReaderFor(deps, readOnlyCallOf(call))
   const path = pathParameter(call.query)
   requireReadableNode(reader, path)
   const walking = { tree: deps.database().tree, reader, pause: () => deps.scheduler.pause(), ended: call.ended }
-  return [path, deps.runtime.clock.nowMs(), walking]
+  return [path, deps.runtime.clock.nowMs(), { ...walking, queues: deps.queues, timers: deps.runtime.timers }]
 }
 
 function jobPageParameters(query: ApiCall['query']): JobPageRequest | undefined {
