@@ -278,6 +278,67 @@ test('deleted recipes come back without repeating work, and a drained queue stay
   expect((await zk.get('/app/hourly/record')).text()).toBe(record(5000))
 })
 
+test.each([
+  ['gone', []],
+  ['created again', ['', '/entries']],
+] as const)(
+  'the jobs of a deleted queue that is %s return after its pause and limits, and with their reasons',
+  async (_, nodes) => {
+    await using stage = await start()
+    const { zk } = stage
+    const queue = new FifoQueue(zk, '/app/mails')
+    for (const reason of ['discarded', 'kept']) {
+      await queue.put('failed')
+      await (await queue.take()).fail({ reason })
+    }
+    const job = (await queue.put('waiting')) ?? ''
+    await queue.setLimits({ runningMax: 1 })
+    await queue.pause()
+    const to = await stage.mistake()
+    await (await queue.failures())[0]?.discard()
+    await zk.delete('/app/mails', { recursive: true })
+    for (const node of nodes) await zk.create(`/app/mails${node}`)
+
+    expect((await stage.run(stage.argsOf('/app', to))).effects).toContain('pauses the queue /app/mails')
+    expect([await queue.isPaused(), (await queue.limits()).runningMax, await queue.size()]).toEqual([true, 1, 1])
+    const czxidOf = async (path: string): Promise<bigint> => (await zk.get(path)).stat.czxid
+    for (const name of ['paused', 'limits'])
+      expect(await czxidOf(`/app/mails/_tskeeper_${name}`)).toBeLessThanOrEqual(await czxidOf(job))
+    expect(await zk.children('/app/mails/failed/reasons')).toHaveLength(1)
+    expect(await queue.failures()).toMatchObject([{ reason: 'kept' }])
+
+    await queue.resume()
+    await stage.run(stage.argsOf('/app', to))
+    expect(await queue.isPaused()).toBe(false)
+  },
+)
+
+test('a queue that was deleted keeps its newer limits', async () => {
+  await using stage = await start()
+  const queue = new FifoQueue(stage.zk, '/app/mails')
+  await queue.put('job')
+  await queue.setLimits({ runningMax: 1 })
+  const to = await stage.mistake()
+  await stage.zk.delete('/app/mails', { recursive: true })
+  await queue.setLimits({ runningMax: 2 })
+  await stage.run(stage.argsOf('/app', to))
+  expect([await queue.size(), (await queue.limits()).runningMax]).toEqual([1, 2])
+})
+
+test('a queue that the servers have removed does not get back a pause that was ended', async () => {
+  await using stage = await start({ 'znode.container.checkIntervalMs': 50 })
+  const { zk } = stage
+  await zk.create('/app/mails', '', { mode: 'container' })
+  const queue = new FifoQueue(zk, '/app/mails')
+  await queue.pause()
+  const to = await stage.mistake()
+  await queue.resume()
+  await vi.waitFor(async () => expect(await zk.exists('/app/mails')).toBeNull(), 30_000)
+  await queue.put('job')
+  await stage.run(stage.argsOf('/app', to))
+  expect(await queue.isPaused()).toBe(false)
+})
+
 test('why and the plan tell of a queue that was deleted and created again', async () => {
   await using stage = await start()
   await using operator = await connect(stage.address, { auth: [{ scheme: 'digest', auth: 'operator:secret' }] })

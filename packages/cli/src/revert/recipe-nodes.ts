@@ -101,6 +101,14 @@ export function jobNodeAt(path: string, { past, now }: RevertedTrees): JobNode |
   return { queue, identity, isFailed, name }
 }
 
+/** The identity of the job whose reason of failure this node holds. Null for other nodes. */
+export function jobOfReason(path: string): string | null {
+  const directory = parentPath(path)
+  if (!directory.endsWith(`/${DEAD_LETTER_DIRECTORY}/reasons`)) return null
+  const queue = parentPath(parentPath(directory))
+  return childPath(queue, layouts.withRank(baseName(path), 0))
+}
+
 /** What a job shares with one that stands for it: its id, which a copy or a move keeps, and its deduplication key. */
 export function aliasesOf({ queue, name: { name } }: JobNode): string[] {
   const id = layouts.jobIdOf(name)

@@ -3,6 +3,7 @@
 //   the recipe                       its nodes
 //   is named, or in `--include`      are reverted like any others
 //   exists                           keep their present state; only their ACLs are reverted, and deleted jobs come back
+//   was deleted and created again    likewise, and a queue also gets back its pause and its limits
 //   was deleted                      come back, without the jobs that had finished and with the highest value that they had
 //
 // It also spares the other sequential nodes that `sequential-nodes.ts` finds.
@@ -10,7 +11,7 @@
 import type { PastNode } from '@tskeeper/history/past-tree'
 import { isSameNodeData } from '@tskeeper/history/tree-difference'
 import { baseName, parentPath } from '@tskeeper/protocol'
-import { LIMITS_NODE, PAUSE_NODE, TIMED_PAUSE_NODE } from '@tskeeper/protocol/layouts'
+import { ADMISSIONS_NODE, LIMITS_NODE, PAUSE_NODE, TIMED_PAUSE_NODE } from '@tskeeper/protocol/layouts'
 import { findNamesakes } from './moved-jobs.ts'
 import { RecipeHistory } from './recipe-history.ts'
 import {
@@ -18,6 +19,7 @@ import {
   findRecipeNodes,
   type JobNode,
   jobNodeAt,
+  jobOfReason,
   type Recipe,
   type RevertedTrees,
   stateNumberOf,
@@ -141,10 +143,22 @@ function decideInQueue(path: string, queue: Recipe, above: Decision | undefined,
   const { trees, history, deletedJobs } = facts
   if (trees.now.has(path)) return 'spare'
   if (deletedJobs.returning.has(path)) return 'revert'
-  if (trees.now.has(queue.path)) return 'spare'
+  if (trees.now.has(queue.path)) return isDeletedSetting(path, queue, history) ? 'revert' : 'spare'
   // The whole queue is gone.
   if (above === 'spare' || deletedJobs.replaced.has(path)) return 'spare'
   return hasEnded(path, trees, history) ? 'spare' : 'revert'
+}
+
+/**
+ * Whether a pause or a limit went with its queue. Producers create a deleted queue again, and its jobs must not return without them.
+ * A new `czxid` would not tell, because a container that the servers have removed gets one too.
+ */
+function isDeletedSetting(path: string, queue: Recipe, { deletions }: RecipeHistory): boolean {
+  if (parentPath(path) !== queue.path || ![PAUSE_NODE, LIMITS_NODE, ADMISSIONS_NODE].includes(baseName(path))) return false
+  const queueZxid = deletions.get(queue.path)
+  const settingZxid = deletions.get(path)
+  // A later deletion was meant, such as a `resume` after an earlier revert.
+  return queueZxid !== undefined && settingZxid !== undefined && settingZxid <= queueZxid
 }
 
 /** Whether the user has asked to revert this node of a recipe. */
@@ -206,7 +220,7 @@ function findReplacements(
 
 /** The paths of the past jobs that were deleted before they had finished, or may have been. See `SparedRecipes`. */
 interface DeletedJobs {
-  /** Includes their ancestors. */
+  /** Includes the reasons of failed jobs, and all ancestors. */
   readonly returning: ReadonlySet<string>
   readonly replaced: ReadonlySet<string>
   readonly displaced: readonly string[]
@@ -228,7 +242,9 @@ function findDeletedJobs(trees: RevertedTrees, { endings }: RecipeHistory, isRep
     return isReplaced(job) ? 'replaced' : 'returning'
   }
   const { returning = [], replaced = [], displaced = [], uncertain = [] } = Object.groupBy(trees.past.keys(), fateOf)
-  return { returning: withAncestors(returning), replaced: new Set(replaced), displaced, uncertain }
+  const identities = new Set(returning.map((path) => jobNodeAt(path, trees)?.identity))
+  const reasons = trees.past.keys().filter((path) => identities.has(jobOfReason(path) ?? ''))
+  return { returning: withAncestors([...returning, ...reasons]), replaced: new Set(replaced), displaced, uncertain }
 }
 
 function findLaterLosses({ trees, history, scope }: Facts, isReplaced: (job: JobNode) => boolean): LaterLoss[] {
@@ -267,8 +283,8 @@ function differs(path: string, { past, now }: RevertedTrees): boolean {
 
 /** Whether a node of a queue that is gone had vanished in the ordinary course of work. */
 function hasEnded(path: string, trees: RevertedTrees, { drained, endings }: RecipeHistory): boolean {
-  const job = jobNodeAt(path, trees)
-  if (job !== null) return (endings.get(job.identity) ?? 'deleted') !== 'deleted'
+  const identity = jobNodeAt(path, trees)?.identity ?? jobOfReason(path)
+  if (identity !== null) return endings.get(identity) === 'finished'
   // The servers also remove a directory that was emptied by mistake.
   const hasDeletedJob = ({ children }: PastNode, directory: string): boolean =>
     children.some((name) => {
