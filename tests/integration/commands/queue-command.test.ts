@@ -80,7 +80,7 @@ test.each(['requeue', 'discard'])('--%s loses no job whose id another one shares
   if (action === 'requeue') return expect(await run(uuid)).toMatchObject({ code: 0, left: 'first copy' })
   const refusal = await run(uuid, first?.id)
   expect(refusal).toMatchObject({ code: 1, left: 'first original copy' })
-  expect(refusal.error).toContain(`  ${original?.path}\n  ${copy?.path}\n`)
+  expect(refusal.error).toContain(`by its path: ${original?.path}, ${copy?.path}\n`)
   expect(await run(copy?.path)).toMatchObject({ code: 0, left: 'first original' })
 })
 
@@ -380,6 +380,36 @@ test('a key names a job, and --force ends a running one', async () => {
   await put()
   await queueCommand(server, '/mails --requeue all')
   expect([await queue.size(), (await run('cancel')).code, await queue.size()]).toEqual([2, 0, 0])
+})
+
+test.each(['id', 'ID', 'first path', 'failed path', 'key'] as const)('every action accepts the %s of a job', async (form) => {
+  await using server = await ServerFixture.start()
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  const queue = new FifoQueue(zk, '/mails')
+  const putFailed = async (): Promise<{ id: string; word: string }> => {
+    const path = (await queue.put('job', { deduplicationKey: 'Order-17' })) ?? ''
+    await (await queue.take()).fail()
+    const id = jobIdOf(path)
+    const words = {
+      id,
+      ID: id.toUpperCase(),
+      'first path': path,
+      'failed path': (await queue.job(id))?.path,
+      key: 'key=Order-17',
+    }
+    return { id, word: words[form] ?? '' }
+  }
+  const run = async (action: string, word: string) =>
+    JSON.parse((await queueCommand(server, `/mails --${action} ${word} --json`)).out)
+  const older = await putFailed()
+  const { id, word } = await putFailed()
+  expect(await run('job', word)).toMatchObject({ id, state: 'failed' })
+  expect((await run('requeue', word)).requeued).toEqual([id])
+  await (await queue.take()).retry({ delayMs: 3_600_000 })
+  expect((await run('run-now', word)).due).toEqual([id])
+  expect((await run('cancel', word)).cancelled).toEqual([id])
+  expect((await run('discard', older.word)).discarded).toEqual([older.id])
+  expect([await queue.size(), await queue.failed.size()]).toEqual([0, 0])
 })
 
 test.each([
@@ -804,6 +834,7 @@ test.each([
   ['/mails --running-max 0', 1, '--pause stops all jobs'],
   ['/mails --rate 1/s --pause', 1, 'only one of --pause and --rate'],
   ['/mails --cancel all', 1, '--empty cancels all jobs'],
+  ['/mails --requeue order-17', 1, 'Give key=KEY'],
   ['/mails --job 17', 1, '--job is "17"'],
   ['/mails --job key=', 1, 'a key of 1 to 200 characters'],
   [`/mails --cancel key=${'k'.repeat(201)}`, 1, 'a key of 1 to 200 characters'],

@@ -1,9 +1,9 @@
 // The actions of `tskeeper queue` on jobs: it shows, cancels, requeues or discards them, ends their delay, or empties the queue.
 
-import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
+import { isZooKeeperError } from '@tskeeper/client'
 import { shownText } from '@tskeeper/protocol/basics'
-import type { JobProgress } from '@tskeeper/protocol/queues'
-import { DelayQueue } from '@tskeeper/recipes'
+import { type JobHandle, type JobProgress, parseJobHandle } from '@tskeeper/protocol/queues'
+import type { DelayQueue } from '@tskeeper/recipes'
 import { CommandError } from '../command/command-error.ts'
 import { askConfirmation } from '../command/confirmation.ts'
 import type { Environment } from '../command/environment.ts'
@@ -13,51 +13,71 @@ import { maintenanceOf } from './recipe-search.ts'
 /** How many jobs are changed at once. */
 const CONCURRENT_JOBS_MAX = 32
 const PROGRESS_JOBS = 10_000
+const KEY_LENGTH_MAX = 200
+/** Why an action has not changed a job that is in this state afterwards. */
+const WRONG_STATES = {
+  cancel: {
+    running: 'is running: --force also ends it',
+    failed: 'has failed: --discard deletes it',
+    waiting: 'has just changed: try again',
+    delayed: 'has just changed: try again',
+  },
+  'run-now': {
+    running: 'is running',
+    failed: 'has failed: --requeue runs it again',
+    waiting: 'is already waiting for a worker',
+    delayed: 'has just changed: try again',
+  },
+} as const
 
 type JobOptions = { readonly [Name in 'requeue' | 'discard' | 'cancel' | 'run-now']?: readonly string[] | undefined } & {
   readonly [Name in 'yes' | 'json' | 'force']?: boolean | undefined
 }
 
-/** Reads the argument JOB. */
-export function selectorOf(handle: string): string | { readonly deduplicationKey: string } {
-  return handle.startsWith('key=') ? { deduplicationKey: handle.slice('key='.length) } : handle
+/** Reads the argument JOB of an action on the queue at `path`. Throws if it can name no job there. */
+export function handleOf(path: string, action: string, word: string): JobHandle {
+  const handle = parseJobHandle(path, selectorOf(word))
+  const isBadKey = handle?.by === 'key' && (handle.key === '' || handle.key.length > KEY_LENGTH_MAX)
+  if (handle !== null && !isBadKey) return handle
+  const forms = `key=KEY with a key of 1 to ${KEY_LENGTH_MAX} characters, or the id or the path of a job of ${path}`
+  const advice =
+    word === 'all' && action === 'cancel' ? '--empty cancels all jobs' : '--waiting, --delayed and --failed list the ids'
+  throw new CommandError(shownText(`--${action} is "${word}". Give ${forms}: ${advice}`))
 }
 
-export async function showJob(queue: DelayQueue, handle: string, values: JobOptions, environment: Environment): Promise<number> {
-  const job = await queue.job(selectorOf(handle))
-  if (job === null) throw new CommandError(goneText(queue.path, handle))
+function selectorOf(word: string): string | { readonly deduplicationKey: string } {
+  return word.startsWith('key=') ? { deduplicationKey: word.slice('key='.length) } : word
+}
+
+export async function showJob(queue: DelayQueue, word: string, values: JobOptions, environment: Environment): Promise<number> {
+  const job = await queue.job(selectorOf(word))
+  if (job === null) throw new CommandError(goneText(queue.path, word))
   environment.out(values.json ? `${shownText(JSON.stringify(foundJobJson(job)))}\n` : foundJobText(job))
   return 0
 }
 
 export async function cancelOrRunNow(
-  client: ZooKeeper,
-  path: string,
+  queue: DelayQueue,
   action: 'cancel' | 'run-now',
   values: JobOptions,
   environment: Environment,
 ): Promise<number> {
-  const queue = new DelayQueue(client, path)
+  const { path } = queue
   const done: string[] = []
   const problems: string[] = []
-  const change = async (handle: string): Promise<unknown> => {
-    const job = selectorOf(handle)
-    const found = await queue.job(job)
+  const change = async (word: string): Promise<void> => {
+    const selector = selectorOf(word)
+    const found = await queue.job(selector)
     if (found !== null && found.state !== 'failed') {
       // A requeued job can share its key with a newer one, and a key cancels both.
-      const cancel = () => queue.cancel(typeof job === 'string' ? found.path : job, { running: values.force === true })
-      if (await (action === 'cancel' ? cancel() : queue.runNow(found.path))) return done.push(found.id)
+      const cancelled = typeof selector === 'string' ? found.path : selector
+      const isDone = await (action === 'cancel'
+        ? queue.cancel(cancelled, { running: values.force === true })
+        : queue.runNow(found.path))
+      if (isDone) return void done.push(found.id)
     }
-    const state = (await queue.job(job))?.state
-    if (state === undefined) return problems.push(goneText(path, handle))
-    const failed = action === 'cancel' ? 'has failed: --discard deletes it' : 'has failed: --requeue runs it again'
-    const why = {
-      running: action === 'cancel' ? 'is running: --force also ends it' : 'is running',
-      failed,
-      waiting: 'is already waiting for a worker',
-      delayed: 'has just changed: try again',
-    }
-    return problems.push(`The job ${shownText(handle)} ${why[state]}`)
+    const state = (await queue.job(selector))?.state
+    problems.push(state === undefined ? goneText(path, word) : `The job ${shownText(word)} ${WRONG_STATES[action][state]}`)
   }
   try {
     await forEachJob([...new Set(values[action])], change)
@@ -92,14 +112,15 @@ export async function requeueOrDiscard(
   }
   const change = async (progress: JobProgress): Promise<void> => {
     const onTaken = (id: string): void => report(`Another client has taken the job ${id}`)
-    for (const word of await maintenanceOf(queue).changeFailed(action, values[action] ?? [], { ...progress, onTaken }))
-      report(`${queue.path} has no failed job ${word}: --failed lists the ids`)
+    const words = new Map<JobHandle | 'all', string>()
+    for (const word of new Set(values[action])) words.set(word === 'all' ? word : handleOf(queue.path, action, word), word)
+    const unknown = await maintenanceOf(queue).changeFailed(action, [...words.keys()], { ...progress, onTaken })
+    for (const handle of unknown) report(`${queue.path} has no failed job ${words.get(handle)}: --failed lists the ids`)
   }
-  await withProgress(queue, `${action.replace(/e$/, '')}ed`, question, values, environment, change).catch((error: unknown) => {
-    if (!isZooKeeperError(error, 'BAD_ARGUMENTS') || !error.message.startsWith('Several')) throw error
-    throw new CommandError(
-      `${error.message.split('\n').map(shownText).join('\n')}\nNothing was changed. Name the job by its path`,
-    )
+  const verb = action === 'requeue' ? 'requeued' : 'discarded'
+  await withProgress(queue, verb, question, values, environment, change).catch((error: unknown) => {
+    if (!isZooKeeperError(error, 'BAD_ARGUMENTS') || !error.message.startsWith('several copies')) throw error
+    throw new CommandError(`Nothing was changed: ${shownText(error.message)}`)
   })
   return problemCount === 0 ? 0 : 1
 }

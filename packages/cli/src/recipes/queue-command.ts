@@ -8,7 +8,6 @@ import {
   DEAD_LETTER_DIRECTORY,
   ENTRIES_DIRECTORY,
   FLAT_JOB,
-  isJobId,
   LIMIT_MAX,
   LIMITS_NODE,
   parseJobName,
@@ -25,7 +24,7 @@ import { SESSION_CONNECT_OPTIONS } from '../connect/options.ts'
 import { openSession } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import { durationText } from '../text/time-arguments.ts'
-import { cancelOrRunNow, emptyQueue, requeueOrDiscard, selectorOf, showJob } from './job-actions.ts'
+import { cancelOrRunNow, emptyQueue, handleOf, requeueOrDiscard, showJob } from './job-actions.ts'
 import { failedJobJson, failedJobText, type JobPageRequest, printJobPage } from './job-list.ts'
 import { runningJobsText, sinceText } from './locks-text.ts'
 import { findQueues, printQueues, type QueueSearch, untilText } from './queue-list.ts'
@@ -37,7 +36,6 @@ const RUNNING_MAX = 50
 /** The maximum number of queues that an error names. */
 const QUEUES_MAX = 50
 const PAGE_JOBS = 50
-const KEY_LENGTH_MAX = 200
 const LIMITS_REMEDY = 'Set both limits again, as in --running-max 5 --rate none'
 const STATES = ['waiting', 'delayed', 'running'] as const
 const ACTIONS = [
@@ -61,7 +59,7 @@ const SYNTAX = {
   description: `Counts the waiting, running, delayed and failed jobs of the queue at PATH, and lists the ${LISTED_MAX} oldest failed ones with their reasons.
 It also lists the ${RUNNING_MAX} jobs that have been running longest, with their workers, and shows the queue's pause, its limits and the age of its oldest job.
 If PATH is not a queue, it lists all queues below it with their counts, pauses, limits and ages, and refuses every action. If PATH is a queue, it only names the queues below it.
-JOB is the id or the path of a job. --job, --cancel and --run-now also take key=KEY with a deduplication key, and --requeue and --discard the word all.
+JOB is the id or the path of a job, or key=KEY with its deduplication key. Among failed jobs, a key names the one that failed last. --requeue and --discard also take the word all.
 In a PriorityQueue whose priorities are timestamps, jobs with a future one are counted as delayed instead of waiting.`,
   options: {
     waiting: { help: "list a page of the waiting jobs with their payloads, in the queue's order" },
@@ -136,7 +134,7 @@ export async function runQueue(args: readonly string[], environment: Environment
     if (values.job !== undefined) return await showJob(queue, values.job, values, environment)
     if (values.empty) return await emptyQueue(queue, values, environment)
     for (const action of ['cancel', 'run-now'] as const)
-      if (values[action] !== undefined) return await cancelOrRunNow(client, path, action, values, environment)
+      if (values[action] !== undefined) return await cancelOrRunNow(queue, action, values, environment)
     for (const action of ['requeue', 'discard'] as const)
       if (values[action] !== undefined) return await requeueOrDiscard(queue, action, values, environment)
     await (page === null ? show(client, queue, values, environment) : printJobPage(queue, page, environment))
@@ -199,19 +197,11 @@ function pauseDurationOf({ pause, for: time }: Options): number | null {
 /** Checks all jobs before the first one is changed. */
 function checkJobs(path: string, values: Options): void {
   if (values.force && values.cancel === undefined) throw new CommandError('--force needs --cancel')
-  const directories = [`${path}/${ENTRIES_DIRECTORY}`, `${path}/failed/${ENTRIES_DIRECTORY}`]
-  const isPath = (job: string): boolean =>
-    directories.some((directory) => job === `${directory}/${baseName(job)}`) && parseJobName(baseName(job)) !== null
-  const isValid = (job: ReturnType<typeof selectorOf>): boolean =>
-    typeof job === 'string'
-      ? isJobId(job) || isPath(job)
-      : job.deduplicationKey !== '' && job.deduplicationKey.length <= KEY_LENGTH_MAX
-  for (const action of ['job', 'cancel', 'run-now'] as const) {
-    const wrong = [values[action] ?? []].flat().find((job) => !isValid(selectorOf(job)))
-    if (wrong === undefined) continue
-    const advice = wrong === 'all' && action === 'cancel' ? '--empty cancels all jobs' : '--waiting and --delayed list the ids'
-    const forms = `key=KEY with a key of 1 to ${KEY_LENGTH_MAX} characters, or the id or the path of a job of ${path}`
-    throw new CommandError(shownText(`--${action} is "${wrong}". Give ${forms}: ${advice}`))
+  for (const action of ['job', 'cancel', 'run-now', 'requeue', 'discard'] as const) {
+    for (const word of [values[action] ?? []].flat()) {
+      const isAll = word === 'all' && (action === 'requeue' || action === 'discard')
+      if (!isAll) handleOf(path, action, word)
+    }
   }
 }
 

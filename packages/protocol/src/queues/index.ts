@@ -2,6 +2,7 @@
 
 export * from './claim-transaction.ts'
 export * from './job-choice.ts'
+export * from './job-handle.ts'
 export * from './job-index.ts'
 export * from './job-queries.ts'
 export * from './queue-extension.ts'

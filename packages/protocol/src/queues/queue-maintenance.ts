@@ -1,5 +1,6 @@
 // What `tskeeper queue` needs of a queue beyond its API. The recipes' declarations leave out internal members, so their type stands here.
 
+import type { JobHandle } from './job-handle.ts'
 import type { JobQueries, JobQuery } from './job-queries.ts'
 
 export interface QueueMaintenance {
@@ -8,10 +9,10 @@ export interface QueueMaintenance {
   /** Deletes the jobs that are waiting or delayed at the start. */
   readonly cancelAll: (progress: JobProgress) => Promise<void>
   /**
-   * Requeues or discards failed jobs by their ids or paths. The word `all` means those that have failed by the start. Returns the words
-   * that name no failed job. Rejects with `BAD_ARGUMENTS`, before any change, if an id to discard belongs to several jobs.
+   * Requeues or discards failed jobs. A key names the last one that failed with it, and `all` those that have failed by the start.
+   * Returns the handles that name no failed job. Rejects with `BAD_ARGUMENTS`, before any change, if an id to discard has several jobs.
    */
-  changeFailed(action: 'requeue' | 'discard', words: readonly string[], progress: JobProgress): Promise<string[]>
+  changeFailed(action: 'requeue' | 'discard', jobs: readonly (JobHandle | 'all')[], progress: JobProgress): Promise<JobHandle[]>
 }
 
 export interface JobProgress {

@@ -11,7 +11,8 @@ import { type WaitOptions, withCancellation, withRecipeTimeout } from '../sessio
 import { type Codec, encodeForWrite } from '../value/codec.ts'
 import type { QueueListing } from './fallback/backlog-cache.ts'
 import { ClaimTransactions } from './fallback/claim-transactions.ts'
-import { type CancelOptions, cancelJobs, endDelay, type JobLocation, type JobSelector } from './inspect/cancel-jobs.ts'
+import { type CancelOptions, cancelJobs, endDelay, type JobLocation } from './inspect/cancel-jobs.ts'
+import type { JobSelector } from './inspect/find-jobs.ts'
 import { JobWriter, type NewJob } from './put/job-writer.ts'
 import { QueueExtension } from './queue-extension.ts'
 import { QueueHome } from './queue-home.ts'
@@ -159,7 +160,7 @@ export class JobQueue<T = NoCodec> {
     )
   }
 
-  runNow(job: string | null, options: WaitOptions | undefined): Promise<boolean> {
+  runNow(job: JobSelector, options: WaitOptions | undefined): Promise<boolean> {
     return withRecipeTimeout(this.zk, `ending the delay of a job of ${this.path}`, options, (signal) =>
       endDelay(this.jobs, job, (entry) => this.dueMs(entry), signal),
     )

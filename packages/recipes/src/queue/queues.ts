@@ -15,7 +15,8 @@ import {
 } from '../argument-rules.ts'
 import { type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 import { coalesceReads } from '../session/coalesce-reads.ts'
-import type { CancelOptions, JobSelector } from './inspect/cancel-jobs.ts'
+import type { CancelOptions } from './inspect/cancel-jobs.ts'
+import type { JobSelector } from './inspect/find-jobs.ts'
 import {
   allFailures,
   countJobs,
@@ -99,7 +100,6 @@ const KEY = {
 }
 const BY_KEY = rules.options<{ deduplicationKey: string }>({ deduplicationKey: rules.required(KEY.deduplicationKey) })
 const JOB_FORMS = "a job's id or the path that put has returned"
-const JOB: Rule = { ...rules.rule(JOB_FORMS, (value) => value === null || typeof value === 'string'), takesNull: true }
 const JOBS: Rule = {
   takesNull: true,
   check(value, warn) {
@@ -137,7 +137,7 @@ const DURATION_MS = rules.numeric(
 const TAKE = waitOptionsRule({}, QUEUE_OPTION_HINTS)
 const TAKE_METHODS = {
   cancel: { rejects: { jobs: JOBS, options: waitOptionsRule({ running: rules.flag }) } },
-  runNow: { rejects: { job: JOB, ...WAIT_METHOD_SIGNATURE.rejects } },
+  runNow: { rejects: { job: JOBS, ...WAIT_METHOD_SIGNATURE.rejects } },
   job: { rejects: { job: JOBS, ...WAIT_METHOD_SIGNATURE.rejects } },
   take: { rejects: { options: TAKE } },
   poll: { rejects: { options: TAKE } },
@@ -246,12 +246,12 @@ abstract class Queue<T> implements TakeSide {
   }
 
   /**
-   * Ends the delay of a job, or its wait for a retry, given its id or path. The job keeps its id and attempts, and a pause or a limit
-   * still applies. Returns false if the job is not delayed.
+   * Ends the delay of a job, or its wait for a retry, given its id, its path or its key. The job keeps its id, its attempts and its place,
+   * and a pause or a limit still applies. Returns false if the job is not delayed.
    *
    * It needs the same permissions as `cancel`. To copy an ACL with passwords, it also needs the permission `admin` or the option `acl`.
    */
-  runNow(job: string | null, options?: PollOptions): Promise<boolean> {
+  runNow(job: JobSelector, options?: PollOptions): Promise<boolean> {
     return this.#entries.runNow(job, options)
   }
 

@@ -125,3 +125,23 @@ test.each([
     message: expect.stringContaining(`permission ${lacks} on ${path} `),
   })
 })
+
+test.each(['id', 'ID', 'first path', 'failed path', 'key'] as const)(
+  'job, runNow and cancel accept the %s of a job',
+  async (form) => {
+    await using world = await World.start()
+    const queue = new FifoQueue(await world.client(), PATH)
+    const key = { deduplicationKey: 'Order-17' }
+    const path = (await queue.put('job', key)) ?? ''
+    const id = jobIdOf(path)
+    await (await queue.take()).fail()
+    const [failed] = await queue.failures()
+    const job = { id, ID: id.toUpperCase(), 'first path': path, 'failed path': failed?.path ?? '', key }[form]
+    expect(await queue.job(job)).toMatchObject({ id, state: 'failed' })
+    await failed?.requeue()
+    await (await queue.take()).retry({ delayMs: HOUR_MS })
+    expect(await queue.runNow(job)).toBe(true)
+    expect(await queue.job(job)).toMatchObject({ id, state: 'waiting' })
+    expect([await queue.cancel(job), await queue.job(job)]).toEqual([true, null])
+  },
+)

@@ -8,36 +8,22 @@ import {
   retries,
   TransactionError,
   type TransactionOperation,
-  type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
 import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
 import * as layouts from '@tskeeper/protocol/layouts'
-import * as queues from '@tskeeper/protocol/queues'
-import { ensureDirectory, nodeNameOf, parentPathOf, readNode } from '../../nodes/directory.ts'
+import { ensureDirectory, readNode } from '../../nodes/directory.ts'
 import { hasHiddenPasswords, lastingAcl } from '../../nodes/existing-acl.ts'
-import { unlessAborted, type WaitOptions } from '../../session/cancellation.ts'
+import { type WaitOptions } from '../../session/cancellation.ts'
 import { retryAcrossSessions } from '../../session/retry.ts'
 import { WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
-import { JobWriter } from '../put/job-writer.ts'
-import type { QueueExtension } from '../queue-extension.ts'
-import type { QueuePaths } from '../queue-paths.ts'
 import { withFreedQuota } from '../quota-reserve.ts'
-
-/** Selects jobs to cancel: one by its id or by the path that `put` returned, or all with a deduplication key. */
-export type JobSelector = string | null | { readonly deduplicationKey: string }
+import { findJobs, followJob, handleOf, type JobSelector, type QueueLocation } from './find-jobs.ts'
 
 /** Options of `cancel`. */
 export interface CancelOptions extends WaitOptions {
   /** Also ends a running job: its `signal` aborts, it never starts again, and it no longer counts toward `runningMax`. */
   readonly running?: boolean
-}
-
-interface QueueLocation {
-  readonly zk: ZooKeeper
-  readonly path: string
-  readonly paths: QueuePaths
-  readonly extension: QueueExtension
 }
 
 export interface JobLocation extends QueueLocation {
@@ -62,10 +48,13 @@ export async function cancelJobs(
   signal: AbortSignal,
 ): Promise<boolean> {
   if (jobs === null) return false
-  const wanted = await selectEntries(queue, jobs, signal)
+  const handle = handleOf(queue, jobs, 'cancel')
+  // Try a path without reading the queue, because most jobs have not been renamed.
+  const isOwnPath = handle.by === 'path' && handle.queue === queue.path
+  const wanted = isOwnPath ? [handle.job] : await findJobs(queue, handle, signal)
   // Track the jobs by their names, so that a later job with the same key is not cancelled.
   const findAgain = async (): Promise<layouts.JobName[]> =>
-    (await Promise.all(wanted.map((entry) => presentEntry(queue, entry, signal)))).filter((entry) => entry !== null)
+    (await Promise.all(wanted.map((entry) => followJob(queue, entry, signal)))).filter((entry) => entry !== null)
   return await WriteOutcomeTracker.reported(queue.paths.entries, async (changes) => {
     for (let entries = wanted; ; entries = await findAgain()) {
       const outcomes = []
@@ -84,16 +73,18 @@ export async function cancelJobs(
 /** Makes a delayed job due. `dueMsOf` tells when a job is due in this kind of queue. */
 export async function endDelay(
   queue: JobLocation,
-  job: string | null,
+  selector: JobSelector,
   dueMsOf: (entry: layouts.JobName) => number,
   signal: AbortSignal,
 ): Promise<boolean> {
-  if (job === null) return false
+  if (selector === null) return false
+  const handle = handleOf(queue, selector, 'runNow')
   return await WriteOutcomeTracker.reported(queue.paths.entries, async (changes) => {
     for (;;) {
-      const entry = await findEntry(queue, job, 'runNow', signal)
+      const jobs = await findJobs(queue, handle, signal)
       const nowMs = Math.floor(queue.zk.runtime.clock.nowMs())
-      if (entry === null || dueMsOf(entry) <= nowMs) return false
+      const entry = jobs.find((each) => dueMsOf(each) > nowMs)
+      if (entry === undefined) return false
       // In a delay queue, the rank is a due time, too.
       const firstName = dueMsOf({ ...entry, retryAtMs: 0 }) > nowMs ? layouts.withRank(entry.firstName, nowMs) : entry.firstName
       const successor = await copyOf(queue, entry, firstName, nowMs, signal)
@@ -103,82 +94,6 @@ export async function endDelay(
       if (outcome !== 'missing' || changes.count > 0) return changes.count > 0
     }
   })
-}
-
-/** The job that a job has now, given its id or any path that it has had in this queue. `call` names the method in errors. */
-export async function findEntry(
-  queue: QueueLocation,
-  job: string,
-  call: string,
-  signal: AbortSignal,
-): Promise<layouts.JobName | null> {
-  const named = entryAt(queue, job, call)
-  if (named !== null) return await presentEntry(queue, named, signal)
-  // The id of one of kazoo's jobs is its whole name.
-  const entries = (await lookUp(queue, 'id', job, signal)).filter(({ name }) => layouts.jobIdOf(name) === job)
-  if (entries.length <= 1) return entries[0] ?? null
-  const paths = entries.map(({ name }) => queue.paths.job(name)).sort()
-  throw new ZooKeeperError(
-    'BAD_ARGUMENTS',
-    `several copies of a job have the id ${job}, so name one by its path: ${paths.join(', ')}`,
-  )
-}
-
-/** The first job with a key, or with `last key` the last. */
-export async function findByKey(
-  queue: QueueLocation,
-  by: 'key' | 'last key',
-  key: string,
-  signal: AbortSignal,
-): Promise<layouts.JobName | null> {
-  await unlessAborted(signal, JobWriter.of(queue.zk, queue.path).settled(layouts.keyPrefix(key)))
-  return (await lookUp(queue, by, layouts.keyPrefix(key), signal))[0] ?? null
-}
-
-/** The job that a path names, or null for an id. Throws for any other text. */
-function entryAt(queue: QueueLocation, job: string, call: string): layouts.JobName | null {
-  const named = job.startsWith('/') && parentPathOf(job) === queue.paths.entries ? layouts.parseJobName(nodeNameOf(job)) : null
-  if (named !== null || layouts.isJobId(job)) return named
-  const forms = `a job's id, or the path that put has returned, below ${queue.paths.entries}${call === 'runNow' ? '' : ', or { deduplicationKey }'}`
-  throw new ZooKeeperError('BAD_ARGUMENTS', `${call} needs ${forms}, and got ${JSON.stringify(job)}`)
-}
-
-async function selectEntries(
-  queue: JobLocation,
-  jobs: NonNullable<JobSelector>,
-  signal: AbortSignal,
-): Promise<layouts.JobName[]> {
-  if (typeof jobs === 'string') {
-    // Try a path without reading the queue, because most jobs have not been renamed.
-    const entry = entryAt(queue, jobs, 'cancel') ?? (await findEntry(queue, jobs, 'cancel', signal))
-    return entry === null ? [] : [entry]
-  }
-  const key = layouts.keyPrefix(jobs.deduplicationKey)
-  await unlessAborted(signal, JobWriter.of(queue.zk, queue.path).settled(key))
-  return await lookUp(queue, 'key', key, signal)
-}
-
-/** Follows a job through its retries, and through `endDelay`, which can change its rank. */
-async function presentEntry(
-  queue: QueueLocation,
-  { name, firstName }: layouts.JobName,
-  signal: AbortSignal,
-): Promise<layouts.JobName | null> {
-  const entries = await lookUp(queue, 'id', layouts.jobIdOf(name), signal)
-  const isSame = (other: layouts.JobName): boolean => layouts.withRank(other.firstName, 0) === layouts.withRank(firstName, 0)
-  return entries.find((other) => other.name === name) ?? entries.find(isSame) ?? null
-}
-
-/** The jobs with an id or a key, as new as the call. */
-async function lookUp(
-  queue: QueueLocation,
-  by: queues.JobQuery<'find'>['by'],
-  text: string,
-  signal: AbortSignal,
-): Promise<layouts.JobName[]> {
-  await retryAcrossSessions(queue.zk, signal, () => queue.zk.sync(queue.paths.entries))
-  const [names = []] = await queue.extension.ask({ kind: 'find', by, texts: [text] }, signal)
-  return names.flatMap((name) => layouts.parseJobName(name) ?? [])
 }
 
 /** The operation that creates a job again, due at `dueMs`, with its data, ACL and attempts. Null if the job is gone. */

@@ -10,7 +10,7 @@ import { type Failure, failureReasonPath, readFailure, sweepFailureReasons } fro
 import { type Job, JobQueue } from '../job-queue.ts'
 import { QueueExtension } from '../queue-extension.ts'
 import type { TakenEntry } from '../take/taken-entry.ts'
-import { findByKey, findEntry, type JobSelector } from './cancel-jobs.ts'
+import { findFailedJobs, findJobs, handleOf, type JobSelector, refuseCopies } from './find-jobs.ts'
 import { type JobState, jobStateOf, type ListedJob, pagesOf, readListedJob, type Steps, stepsOf } from './job-listing.ts'
 
 /** The jobs of a queue, by state. */
@@ -91,31 +91,22 @@ export async function findJob<T>(
 ): Promise<FoundJob<Job<T, Uint8Array>> | null> {
   const { zk, paths } = queue
   const failed = new JobQueue(...queue.failed)
-  const find = (where: JobQueue<T> | JobQueue): Promise<layouts.JobName | null> => {
-    if (typeof job !== 'string') return findByKey(where, where === failed ? 'last key' : 'key', job.deduplicationKey, signal)
-    // A path names the job only in its own directory.
-    const isFailedPath = job.startsWith(`${failed.paths.entries}/`)
-    return findEntry(
-      where,
-      job.startsWith('/') && isFailedPath !== (where === failed) ? layouts.jobIdOf(job) : job,
-      'job',
-      signal,
-    )
-  }
+  const handle = handleOf(queue, job, 'job')
   // A job that is requeued between the first two searches is in neither result, so both run twice.
   for (let misses = 0; misses < 2;) {
-    const entry = await find(queue)
-    if (entry !== null) {
-      const claim = await retryAcrossSessions(zk, signal, () => zk.exists(paths.claim(entry.name))).catch(
-        (error: unknown) => isZooKeeperError(error, 'NO_AUTH') || Promise.reject(error),
-      )
+    const [entry] = await findJobs(queue, handle, signal)
+    if (entry !== undefined) {
+      const claim = await retryAcrossSessions(zk, signal, () =>
+        zk.exists(`${path}/${layouts.CLAIMS_DIRECTORY}/${entry.name}`),
+      ).catch((error: unknown) => isZooKeeperError(error, 'NO_AUTH') || Promise.reject(error))
       const state = jobStateOf(claim !== null, queue.dueMs(entry), zk.runtime.clock.nowMs())
       const listed = await readListedJob(queue, state, entry, signal)
       if (listed !== null) return Object.assign(listed, { state })
       continue
     }
-    const letter = await find(failed)
-    const [failure] = letter === null ? [] : await readJobs(queue, failed, [letter], signal)
+    const names = await findFailedJobs(failed, handle, signal)
+    refuseCopies(failed, names)
+    const [failure] = await readJobs(queue, failed, names, signal)
     if (failure !== undefined) return { ...failure, state: 'failed' }
     misses += 1
   }

@@ -15,7 +15,7 @@ import { isOpenAcl } from '@tskeeper/protocol'
 import * as layouts from '@tskeeper/protocol/layouts'
 import * as queues from '@tskeeper/protocol/queues'
 import { createEphemeral } from '../../nodes/create-ephemeral.ts'
-import { ensureDirectory, listDirectory, nodeNameOf, readNode } from '../../nodes/directory.ts'
+import { ensureDirectory, listDirectory, readNode } from '../../nodes/directory.ts'
 import { hasHiddenPasswords, lastingAcl } from '../../nodes/existing-acl.ts'
 import { retryAcrossSessions } from '../../session/retry.ts'
 import { WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
@@ -23,6 +23,7 @@ import { failureReasonPath } from '../failure-reasons.ts'
 import { JobQueue } from '../job-queue.ts'
 import { settingAcl } from '../queue-setting.ts'
 import { type JobLocation, type Removal, removeUnclaimed } from './cancel-jobs.ts'
+import { findFailedJobs, refuseCopies } from './find-jobs.ts'
 import { readFailedJob } from './job-inspection.ts'
 import { NAMES_PAGE, pagesOf, type Steps, stepsOf } from './job-listing.ts'
 
@@ -42,7 +43,7 @@ export function maintenanceOf<T>(queue: JobQueue<T>): queues.QueueMaintenance {
   return {
     ask: (query) => step((signal) => queue.extension.ask(query, signal)),
     cancelAll: (progress) => cancelAll(queue, step, progress),
-    changeFailed: (action, words, progress) => changeFailed(queue, action, new Set(words), step, progress),
+    changeFailed: (action, handles, progress) => changeFailed(queue, action, handles, step, progress),
   }
 }
 
@@ -69,12 +70,12 @@ async function cancelAll<T>(queue: JobQueue<T>, step: Steps, progress: Progress)
 async function changeFailed<T>(
   queue: JobQueue<T>,
   action: 'requeue' | 'discard',
-  words: Set<string>,
+  handles: readonly (queues.JobHandle | 'all')[],
   step: Steps,
   progress: Progress,
-): Promise<string[]> {
+): Promise<queues.JobHandle[]> {
   const [zk, path] = queue.failed
-  const isAll = words.delete('all')
+  const isAll = handles.includes('all')
   // With a known ACL, a discard needs only its claim. At a full quota, a pause may have left no space for the protecting node.
   const acl = action === 'discard' ? await step((signal) => settingAcl(zk, path, OPEN_ACL, signal)) : null
   const failed = new JobQueue(zk, path, acl === null ? {} : { acl })
@@ -86,12 +87,13 @@ async function changeFailed<T>(
     progress[(await job[action]()) ? 'onChanged' : 'onTaken']?.(job.id)
   }
   const named = new Set<string>()
-  const unknown = [] as string[]
-  for (const word of words) {
+  const unknown: queues.JobHandle[] = []
+  for (const handle of handles.filter((each) => each !== 'all')) {
+    const copies = await step((signal) => findFailedJobs(failed, handle, signal))
     // Requeuing the wrong copy loses nothing, so it takes the first.
-    const name = await step((signal) => findFailed(failed, word, isAll || action === 'requeue', signal))
-    if (name === undefined) unknown.push(word)
-    else named.add(name)
+    if (action === 'discard' && !isAll) refuseCopies(failed, copies)
+    if (copies[0] === undefined) unknown.push(handle)
+    else named.add(copies[0].name)
   }
   if (!isAll) return await forEach([...named], changeOne).then(() => unknown)
   const confirm = async (): Promise<void> => progress.confirm(await failed.size(undefined))
@@ -121,15 +123,6 @@ async function* afterFirst(
   await task()
   yield first.value
   yield* pages
-}
-
-/** The name of the failed job with this id or path. Copies of a job share its id. */
-async function findFailed(failed: JobQueue, word: string, takesFirst: boolean, signal: AbortSignal): Promise<string | undefined> {
-  const [names = []] = await failed.extension.ask({ kind: 'find', by: 'id', texts: [layouts.jobIdOf(word)] }, signal)
-  const entries = names.flatMap((name) => layouts.parseJobName(name) ?? []).sort(layouts.compareJobs)
-  const paths = entries.map(({ name }) => failed.paths.job(name)).filter((path) => [path, layouts.jobIdOf(path)].includes(word))
-  if (paths.length <= 1 || takesFirst) return paths[0] && nodeNameOf(paths[0])
-  throw new ZooKeeperError('BAD_ARGUMENTS', [`Several failed jobs have the id ${word}:`, ...paths].join('\n  '))
 }
 
 /** For each failed job, what deletes it and its reason, and copies it into `target` if given. Null for a job that needs a claim. */
