@@ -145,3 +145,14 @@ test.each(['id', 'ID', 'first path', 'failed path', 'key'] as const)(
     expect([await queue.cancel(job), await queue.job(job)]).toEqual([true, null])
   },
 )
+
+test('a retry whose delay is ended runs before the jobs that were put after it', async () => {
+  await using world = await World.start()
+  const queue = new FifoQueue(await world.client(), PATH)
+  const id = jobIdOf(await queue.put('retried'))
+  await (await queue.take()).retry({ delayMs: HOUR_MS })
+  await queue.put('newer')
+  await queue.runNow(id)
+  expect(await queue.job(id)).toMatchObject({ state: 'waiting', dueMs: null, attempts: 1 })
+  expect(jobIdOf((await queue.take()).path)).toBe(id)
+})

@@ -87,7 +87,7 @@ export async function endDelay(
       if (entry === undefined) return false
       // In a delay queue, the rank is a due time, too.
       const firstName = dueMsOf({ ...entry, retryAtMs: 0 }) > nowMs ? layouts.withRank(entry.firstName, nowMs) : entry.firstName
-      const successor = await copyOf(queue, entry, firstName, nowMs, signal)
+      const successor = await copyOf(queue, entry, firstName, signal)
       const outcome =
         successor === null ? 'missing' : await removeUnclaimed(queue, [{ name: entry.name, more: [successor] }], changes, signal)
       // Do not search again after a lost reply: the job may have had its attempt since, and must keep its new delay.
@@ -96,12 +96,14 @@ export async function endDelay(
   })
 }
 
-/** The operation that creates a job again, due at `dueMs`, with its data, ACL and attempts. Null if the job is gone. */
+/**
+ * The operation that creates a job again, with its data, ACL and attempts. Null if the job is gone. The new name has no due time, with
+ * which a retry would wait behind the backlog.
+ */
 async function copyOf(
   queue: JobLocation,
   entry: layouts.JobName,
   firstName: string,
-  dueMs: number,
   signal: AbortSignal,
 ): Promise<TransactionOperation | null> {
   const zk = queue.zk
@@ -120,7 +122,7 @@ async function copyOf(
   const attempts = entry.attempts + Math.max(0, layouts.claimCountOf(node.stat))
   return {
     type: 'create',
-    path: `${queue.paths.entries}/${layouts.retryName({ firstName, attempts: 0, retryAtMs: 0 }, attempts, dueMs)}`,
+    path: `${queue.paths.entries}/${layouts.retryName({ firstName, attempts: 0, retryAtMs: 0 }, attempts, 0)}`,
     data: node.isNull ? null : node.data,
     acl: hasHiddenPasswords(own) ? queue.acl : own,
   }
