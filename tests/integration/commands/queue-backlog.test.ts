@@ -140,6 +140,14 @@ describe.each(['an index', 'the fallback'])('with %s', (route) => {
     expect([await queue.failed.size(), await zk.children(`${QUEUE}/failed/reasons`)]).toEqual([0, []])
   })
 
+  test.each([1, 3])('--empty on failed deletes the reasons if one job in %i has one', async (reasonStep) => {
+    const { zk, queue, run } = await start()
+    await addFailedJobs(zk, reasonStep)
+    useRoute()
+    expect(await run(`${QUEUE}/failed --empty --yes`)).toEqual({ code: 0, out: `${JOBS} jobs cancelled\n` })
+    expect([await queue.failed.size(), await zk.children(`${QUEUE}/failed/reasons`)]).toEqual([0, []])
+  })
+
   test('--empty works at a full quota', async () => {
     const { zk, queue, run, put } = await start({ enforceQuota: true })
     await put(JOBS)

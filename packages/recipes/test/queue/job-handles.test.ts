@@ -156,3 +156,39 @@ test('a retry whose delay is ended runs before the jobs that were put after it',
   expect(await queue.job(id)).toMatchObject({ state: 'waiting', dueMs: null, attempts: 1 })
   expect(jobIdOf((await queue.take()).path)).toBe(id)
 })
+
+test.each(['id', 'path', 'key', 'running', 'acknowledge', 'fail'] as const)(
+  'no reason outlives its failed job: %s',
+  async (way) => {
+    await using world = await World.start()
+    const zk = await world.client({ logger: silentLogger })
+    const queue = new FifoQueue(zk, PATH)
+    const key = { deduplicationKey: 'order-17' }
+    await queue.put('stays')
+    await (await queue.take()).fail({ reason: 'stays' })
+    const stays = await queue.failed.take()
+    const reasons = await zk.children(`${PATH}/failed/reasons`)
+    for (const options of [{ reason: 'goes' }, {}]) {
+      const id = jobIdOf(await queue.put('job', key))
+      await (await queue.take()).fail(options)
+      if (way === 'acknowledge' || way === 'fail') await (await queue.failed.take())[way]()
+      else {
+        if (way === 'running') await queue.failed.take()
+        const job = { id, running: id, key, path: (await queue.job(id))?.path ?? '' }[way]
+        expect(await queue.failed.cancel(job, { running: way === 'running' })).toBe(true)
+      }
+      expect([await queue.failed.size(), await zk.children(`${PATH}/failed/reasons`)]).toEqual([1, reasons])
+    }
+    await stays.release()
+  },
+)
+
+test('a failed job is cancelled even if its reason may not be deleted', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const queue = new FifoQueue(zk, PATH)
+  const id = jobIdOf(await queue.put('job'))
+  await (await queue.take()).fail({ reason: 'no' })
+  await zk.setAcl(`${PATH}/failed/reasons`, [{ perms: Perm.read, scheme: 'world', id: 'anyone' }])
+  expect([await queue.failed.cancel(id), await queue.failed.size()]).toEqual([true, 0])
+})

@@ -17,6 +17,7 @@ import { hasHiddenPasswords, lastingAcl } from '../../nodes/existing-acl.ts'
 import { type WaitOptions } from '../../session/cancellation.ts'
 import { retryAcrossSessions } from '../../session/retry.ts'
 import { WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
+import { failureReasonPath } from '../failure-reasons.ts'
 import { withFreedQuota } from '../quota-reserve.ts'
 import { findJobs, followJob, handleOf, type JobSelector, type QueueLocation } from './find-jobs.ts'
 
@@ -41,6 +42,8 @@ export interface Removal {
   readonly byteCount?: number
 }
 
+type Outcome = 'deleted' | 'claimed' | 'missing'
+
 export async function cancelJobs(
   queue: JobLocation,
   jobs: JobSelector,
@@ -57,17 +60,37 @@ export async function cancelJobs(
     (await Promise.all(wanted.map((entry) => followJob(queue, entry, signal)))).filter((entry) => entry !== null)
   return await WriteOutcomeTracker.reported(queue.paths.entries, async (changes) => {
     for (let entries = wanted; ; entries = await findAgain()) {
-      const outcomes = []
-      for (const { name } of entries) {
-        // The claim's delete comes first, because it needs no quota.
-        const isEnded = endsRunning && (await deleteWithClaim(queue, name, changes, signal))
-        const outcome = isEnded ? 'deleted' : await removeUnclaimed(queue, [{ name, more: [] }], changes, signal)
-        outcomes.push(endsRunning && outcome === 'claimed' ? 'missing' : outcome)
-      }
+      const outcomes: Outcome[] = []
+      for (const entry of entries) outcomes.push(await cancelOne(queue, entry, endsRunning, changes, signal))
       // Search again for a missing job, which may have been renamed. If the delete's reply was lost, count it as cancelled.
       if (!outcomes.includes('missing')) return changes.count > 0 && !outcomes.includes('claimed')
     }
   })
+}
+
+/** Deletes the reason of a failed job in the same transaction, if it has one that this client may delete. */
+async function cancelOne(
+  queue: JobLocation,
+  job: layouts.JobName,
+  endsRunning: boolean,
+  changes: WriteOutcomeTracker,
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const remove = async (more: readonly TransactionOperation[]): Promise<Outcome> => {
+    const removal = { name: job.name, more }
+    // The claim's delete comes first, because it needs no quota.
+    if (endsRunning && (await deleteWithClaim(queue, removal, changes, signal))) return 'deleted'
+    const outcome = await removeUnclaimed(queue, [removal], changes, signal)
+    return endsRunning && outcome === 'claimed' ? 'missing' : outcome
+  }
+  const reason = failureReasonPath(queue.path, job)
+  if (reason === null) return await remove([])
+  try {
+    return await remove([{ type: 'delete', path: reason }])
+  } catch (error) {
+    if (!(error instanceof TransactionError) || error.path !== reason) throw error
+    return await remove([])
+  }
 }
 
 /** Makes a delayed job due. `dueMsOf` tells when a job is due in this kind of queue. */
@@ -130,17 +153,20 @@ async function copyOf(
 
 /** Deletes a job and its claim together, so that no worker can take it in between. Returns false if either is missing. */
 async function deleteWithClaim(
-  { zk, paths }: JobLocation,
-  name: string,
+  { zk, path }: JobLocation,
+  { name, more }: Removal,
   changes: WriteOutcomeTracker,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const operations = [paths.claim(name), paths.job(name)].map((path) => ({ type: 'delete', path }) as const)
+  const deletions = [layouts.CLAIMS_DIRECTORY, layouts.ENTRIES_DIRECTORY].map(
+    (directory) => ({ type: 'delete', path: `${path}/${directory}/${name}` }) as const,
+  )
   try {
-    await retryAcrossSessions(zk, signal, () => changes.track(zk.multi(operations, { retry: retries.none, signal })))
+    await retryAcrossSessions(zk, signal, () => changes.track(zk.multi([...deletions, ...more], { retry: retries.none, signal })))
     return true
   } catch (error) {
-    if (!isZooKeeperError(error, 'NO_NODE')) throw error
+    const isMissing = error instanceof TransactionError && error.code === 'NO_NODE' && error.failedIndex < deletions.length
+    if (!isMissing) throw error
     return false
   }
 }
@@ -151,7 +177,7 @@ export async function removeUnclaimed(
   removals: readonly Removal[],
   changes: WriteOutcomeTracker,
   signal: AbortSignal,
-): Promise<'deleted' | 'claimed' | 'missing'> {
+): Promise<Outcome> {
   const { zk, path, acl } = queue
   const { claims } = queue.paths
   const within = (node: string, inner: readonly TransactionOperation[] = []): TransactionOperation[] => [
@@ -173,7 +199,7 @@ export async function removeUnclaimed(
     const commit = (): Promise<unknown> =>
       changes.track(expectingErrors(() => zk.multi(operations, { retry: retries.none, signal })))
     try {
-      const action = rest.length === 0 ? 'cancel a job' : 'move an entry'
+      const action = rest.some(({ type }) => type === 'create') ? 'move a job' : 'cancel a job'
       await withFreedQuota(zk, path, action, { signal }, () => retryAcrossSessions(zk, signal, commit))
       return 'deleted'
     } catch (error) {

@@ -7,6 +7,7 @@ import {
   encodeText,
   isZooKeeperError,
   OPEN_ACL,
+  type Stat,
   type TransactionOperation,
   type ZooKeeper,
   ZooKeeperError,
@@ -23,7 +24,7 @@ import { failureReasonPath } from '../failure-reasons.ts'
 import { JobQueue } from '../job-queue.ts'
 import { settingAcl } from '../queue-setting.ts'
 import { type JobLocation, type Removal, removeUnclaimed } from './cancel-jobs.ts'
-import { findFailedJobs, refuseCopies } from './find-jobs.ts'
+import { findFailedJobs, type QueueLocation, refuseCopies } from './find-jobs.ts'
 import { readFailedJob } from './job-inspection.ts'
 import { NAMES_PAGE, pagesOf, type Steps, stepsOf } from './job-listing.ts'
 
@@ -60,7 +61,8 @@ async function cancelAll<T>(queue: JobQueue<T>, step: Steps, progress: Progress)
     if (waiting + delayed > 0) await progress.confirm(waiting + delayed)
   }
   for await (const page of afterFirst(pagesOf(queue, 'all', null, step, NAMES_PAGE), confirm)) {
-    const removals = page.flatMap(({ name }) => (running.has(name) ? [] : { name, more: [] }))
+    const jobs = page.filter(({ name }) => !running.has(name))
+    const removals = await step((signal) => deletionsOf(queue, jobs, signal))
     await forEach(await removeInBatches(queue.jobs, removals, step, progress), async (name) => {
       if (await queue.cancel(queue.paths.job(name), undefined)) progress.onChanged(layouts.jobIdOf(name))
     })
@@ -101,14 +103,14 @@ async function changeFailed<T>(
     pagesOf(failed, 'all', null, step, action === 'discard' ? NAMES_PAGE : COPIED_JOBS),
     confirm,
   )) {
-    const removals = await step((signal) => removalsOf(failed, page, action === 'requeue' ? queue.paths.entries : null, signal))
-    const refused = await removeInBatches(
-      failed.jobs,
-      removals.filter((removal) => removal !== null),
-      step,
-      progress,
-    )
-    await forEach([...refused, ...page.flatMap(({ name }, at) => (removals[at] === null ? name : []))], changeOne)
+    // A job that was put into `failed` directly has no name to return to.
+    const hasFailed = (job: layouts.JobName): boolean => layouts.nameBeforeFailure(job) !== null
+    const deletions = await step((signal) => deletionsOf(failed, page.filter(hasFailed), signal))
+    const removals = action === 'discard' ? deletions : await step((signal) => requeuesOf(failed, queue, deletions, signal))
+    const refused = await removeInBatches(failed.jobs, removals, step, progress)
+    const batched = new Set(removals.map(({ name }) => name))
+    const others = page.map(({ name }) => name).filter((name) => !batched.has(name))
+    await forEach([...refused, ...others], changeOne)
   }
   return unknown
 }
@@ -125,41 +127,49 @@ async function* afterFirst(
   yield* pages
 }
 
-/** For each failed job, what deletes it and its reason, and copies it into `target` if given. Null for a job that needs a claim. */
-async function removalsOf(
-  { zk, path, paths }: JobQueue,
-  jobs: readonly layouts.JobName[],
-  target: string | null,
-  signal: AbortSignal,
-): Promise<(Removal | null)[]> {
-  const { entries } = paths
-  const statOf = (node: string) =>
-    unless(
-      ['NO_AUTH'],
-      retryAcrossSessions(zk, signal, () => zk.exists(node)),
-    )
-  const [reasons, own, hasTarget] = await Promise.all([
-    statOf(paths.reasons),
-    statOf(entries),
-    target === null || ensureDirectoryLike(zk, target, entries, signal),
-  ])
+/** For each job, what deletes it, and its reason if it has failed. */
+async function deletionsOf(queue: QueueLocation, jobs: readonly layouts.JobName[], signal: AbortSignal): Promise<Removal[]> {
+  const { zk, path } = queue
+  if (jobs.every((job) => failureReasonPath(path, job) === null)) return jobs.map(({ name }) => ({ name, more: [] }))
+  const statOf = (node: string): Promise<Stat | null> => {
+    const reading = retryAcrossSessions(zk, signal, () => zk.exists(node))
+    return unless(['NO_AUTH'], reading)
+  }
+  const [reasons, entries] = await Promise.all([statOf(`${path}/reasons`), statOf(queue.paths.entries)])
   const reasonCount = reasons?.numChildren ?? 0
-  const removalOf = async (job: layouts.JobName): Promise<Removal | null> => {
-    const { name } = job
-    const node = `${entries}/${job.name}`
+  // Usually all jobs have a reason, or none. A wrong guess only fails the batch.
+  const exists = async (reason: string): Promise<boolean> => {
+    if (reasonCount === 0) return false
+    return reasonCount >= (entries?.numChildren ?? 0) || (await statOf(reason)) !== null
+  }
+  const deletionOf = async (job: layouts.JobName): Promise<Removal> => {
     const reason = failureReasonPath(path, job)
-    if (reason === null || !hasTarget) return null
-    // Usually all jobs have a reason, or none. A wrong guess only fails the batch.
-    const hasReason = reasonCount > 0 && (reasonCount >= (own?.numChildren ?? 0) || (await statOf(reason)) !== null)
-    const more: TransactionOperation[] = hasReason ? [{ type: 'delete', path: reason }] : []
-    if (target === null) return { name, more }
+    const hasReason = reason !== null && (await exists(reason))
+    return { name: job.name, more: hasReason ? [{ type: 'delete', path: reason }] : [] }
+  }
+  return await Promise.all(jobs.map(deletionOf))
+}
+
+/** Adds to the deletion of each failed job its copy in `queue`. Leaves out the jobs that cannot be copied without a claim. */
+async function requeuesOf(
+  failed: QueueLocation,
+  queue: QueueLocation,
+  deletions: readonly Removal[],
+  signal: AbortSignal,
+): Promise<Removal[]> {
+  const { zk } = failed
+  if (!(await ensureDirectoryLike(zk, queue.paths.entries, failed.paths.entries, signal))) return []
+  const requeueOf = async ({ name, more }: Removal): Promise<Removal | null> => {
+    const node = failed.paths.job(name)
     const reading = Promise.all([readNode(zk, node, signal), retryAcrossSessions(zk, signal, () => lastingAcl(zk, node))])
     const [value, acl] = (await unless(['NO_NODE', 'NO_AUTH'], reading)) ?? [null, []]
     if (value === null || hasHiddenPasswords(acl)) return null
-    more.push({ type: 'create', path: `${target}/${layouts.requeuedName(job)}`, data: value.isNull ? null : value.data, acl })
-    return { name, version: value.stat.version, more, byteCount: value.data.length + JSON.stringify(acl).length }
+    const path = `${queue.paths.entries}/${layouts.requeuedName(layouts.parseJobName(name) as layouts.JobName)}`
+    const copy: TransactionOperation = { type: 'create', path, data: value.isNull ? null : value.data, acl }
+    return { name, version: value.stat.version, more: [...more, copy], byteCount: value.data.length + JSON.stringify(acl).length }
   }
-  return await Promise.all(jobs.map(removalOf))
+  const requeues = await Promise.all(deletions.map(requeueOf))
+  return requeues.filter((removal) => removal !== null)
 }
 
 /** Returns the names of the jobs whose transaction was refused. */
