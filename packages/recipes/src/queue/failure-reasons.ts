@@ -21,8 +21,8 @@ const FAILURES_PER_SWEEP = 16
 const SWEPT_JOBS_MAX = 1000
 
 /** The path of the node that stores a job's failure reason. Null unless the job has failed and `queuePath` is a dead-letter queue. */
-export function failureReasonPath(queuePath: string, entry: layouts.JobName): string | null {
-  const name = queuePath.endsWith('/failed') ? layouts.nameBeforeFailure(entry) : null
+export function failureReasonPath(queuePath: string, job: layouts.JobName): string | null {
+  const name = queuePath.endsWith('/failed') ? layouts.nameBeforeFailure(job) : null
   return name === null ? null : `${queuePath}/reasons/${name}`
 }
 
@@ -47,18 +47,16 @@ export async function sweepFailureReasons(zk: ZooKeeper, failedPath: string): Pr
   try {
     const paths = new QueuePaths(failedPath)
     const count = async (path: string): Promise<number> => (await zk.exists(path))?.numChildren ?? 0
-    const [reasonCount, entryCount] = await Promise.all([count(paths.reasons), count(paths.entries)])
-    if (reasonCount <= (entryCount > SWEPT_JOBS_MAX ? 2 * entryCount : entryCount)) return
+    const [reasonCount, jobCount] = await Promise.all([count(paths.reasons), count(paths.entries)])
+    const toleratedCount = jobCount > SWEPT_JOBS_MAX ? 2 * jobCount : jobCount
+    if (reasonCount <= toleratedCount) return
     // A reason is created together with its job. So the jobs must be listed second.
     const reasons = await listDirectory(zk, paths.reasons, null)
-    const entries = (await listDirectory(zk, paths.entries, null)).flatMap((name) => layouts.parseJobName(name) ?? [])
-    const needed = new Set(entries.map(layouts.nameBeforeFailure))
-    await Promise.all(
-      reasons
-        .filter((name) => !needed.has(name))
-        .map((name) => zk.delete(childPath(paths.reasons, name), { retry: retries.none })),
-    )
+    const jobs = (await listDirectory(zk, paths.entries, null)).flatMap((name) => layouts.parseJobName(name) ?? [])
+    const needed = new Set(jobs.map(layouts.nameBeforeFailure))
+    const orphans = reasons.filter((name) => !needed.has(name))
+    await Promise.all(orphans.map((name) => zk.delete(childPath(paths.reasons, name), { retry: retries.none })))
   } catch (error) {
-    loggerOf(zk).debug('could not delete the reasons of finished entries', { path: failedPath, error })
+    loggerOf(zk).debug('could not delete the reasons of finished jobs', { path: failedPath, error })
   }
 }

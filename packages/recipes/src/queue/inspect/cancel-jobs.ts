@@ -46,24 +46,29 @@ type Outcome = 'deleted' | 'claimed' | 'missing'
 
 export async function cancelJobs(
   queue: JobLocation,
-  jobs: JobSelector,
+  selector: JobSelector,
   endsRunning: boolean,
   signal: AbortSignal,
 ): Promise<boolean> {
-  if (jobs === null) return false
-  const handle = handleOf(queue, jobs, 'cancel')
+  if (selector === null) return false
+  const handle = handleOf(queue, selector, 'cancel')
   // Try a path without reading the queue, because most jobs have not been renamed.
   const isOwnPath = handle.by === 'path' && handle.queue === queue.path
   const wanted = isOwnPath ? [handle.job] : await findJobs(queue, handle, signal)
   // Track the jobs by their names, so that a later job with the same key is not cancelled.
-  const findAgain = async (): Promise<layouts.JobName[]> =>
-    (await Promise.all(wanted.map((entry) => followJob(queue, entry, signal)))).filter((entry) => entry !== null)
+  const findAgain = async (): Promise<layouts.JobName[]> => {
+    const found = await Promise.all(wanted.map((job) => followJob(queue, job, signal)))
+    return found.filter((job) => job !== null)
+  }
   return await WriteOutcomeTracker.reported(queue.paths.entries, async (changes) => {
-    for (let entries = wanted; ; entries = await findAgain()) {
+    let jobs = wanted
+    for (;;) {
       const outcomes: Outcome[] = []
-      for (const entry of entries) outcomes.push(await cancelOne(queue, entry, endsRunning, changes, signal))
-      // Search again for a missing job, which may have been renamed. If the delete's reply was lost, count it as cancelled.
+      for (const job of jobs) outcomes.push(await cancelOne(queue, job, endsRunning, changes, signal))
+      // If the delete's reply was lost, the job counts as cancelled.
       if (!outcomes.includes('missing')) return changes.count > 0 && !outcomes.includes('claimed')
+      // A missing job may have been renamed.
+      jobs = await findAgain()
     }
   })
 }
@@ -97,7 +102,7 @@ async function cancelOne(
 export async function endDelay(
   queue: JobLocation,
   selector: JobSelector,
-  dueMsOf: (entry: layouts.JobName) => number,
+  dueMsOf: (job: layouts.JobName) => number,
   signal: AbortSignal,
 ): Promise<boolean> {
   if (selector === null) return false
@@ -106,13 +111,14 @@ export async function endDelay(
     for (;;) {
       const jobs = await findJobs(queue, handle, signal)
       const nowMs = Math.floor(queue.zk.runtime.clock.nowMs())
-      const entry = jobs.find((each) => dueMsOf(each) > nowMs)
-      if (entry === undefined) return false
+      const job = jobs.find((each) => dueMsOf(each) > nowMs)
+      if (job === undefined) return false
       // In a delay queue, the rank is a due time, too.
-      const firstName = dueMsOf({ ...entry, retryAtMs: 0 }) > nowMs ? layouts.withRank(entry.firstName, nowMs) : entry.firstName
-      const successor = await copyOf(queue, entry, firstName, signal)
+      const hasFutureRank = dueMsOf({ ...job, retryAtMs: 0 }) > nowMs
+      const firstName = hasFutureRank ? layouts.withRank(job.firstName, nowMs) : job.firstName
+      const successor = await copyOf(queue, job, firstName, signal)
       const outcome =
-        successor === null ? 'missing' : await removeUnclaimed(queue, [{ name: entry.name, more: [successor] }], changes, signal)
+        successor === null ? 'missing' : await removeUnclaimed(queue, [{ name: job.name, more: [successor] }], changes, signal)
       // Do not search again after a lost reply: the job may have had its attempt since, and must keep its new delay.
       if (outcome !== 'missing' || changes.count > 0) return changes.count > 0
     }
@@ -125,12 +131,12 @@ export async function endDelay(
  */
 async function copyOf(
   queue: JobLocation,
-  entry: layouts.JobName,
+  job: layouts.JobName,
   firstName: string,
   signal: AbortSignal,
 ): Promise<TransactionOperation | null> {
   const zk = queue.zk
-  const path = queue.paths.job(entry.name)
+  const path = queue.paths.job(job.name)
   const [node, own] = await Promise.all([
     readNode(zk, path, signal),
     retryAcrossSessions(zk, signal, () => lastingAcl(zk, path)).catch((error: unknown) =>
@@ -142,10 +148,11 @@ async function copyOf(
     const message = `the ACL of ${path} cannot be copied without the permission admin: give the queue the option acl`
     throw new ZooKeeperError('NO_AUTH', message, { path })
   }
-  const attempts = entry.attempts + Math.max(0, layouts.claimCountOf(node.stat))
+  const attempts = job.attempts + Math.max(0, layouts.claimCountOf(node.stat))
+  const name = layouts.retryName({ firstName, attempts: 0, retryAtMs: 0 }, attempts, 0)
   return {
     type: 'create',
-    path: `${queue.paths.entries}/${layouts.retryName({ firstName, attempts: 0, retryAtMs: 0 }, attempts, 0)}`,
+    path: queue.paths.job(name),
     data: node.isNull ? null : node.data,
     acl: hasHiddenPasswords(own) ? queue.acl : own,
   }
@@ -153,14 +160,12 @@ async function copyOf(
 
 /** Deletes a job and its claim together, so that no worker can take it in between. Returns false if either is missing. */
 async function deleteWithClaim(
-  { zk, path }: JobLocation,
+  { zk, paths }: JobLocation,
   { name, more }: Removal,
   changes: WriteOutcomeTracker,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const deletions = [layouts.CLAIMS_DIRECTORY, layouts.ENTRIES_DIRECTORY].map(
-    (directory) => ({ type: 'delete', path: `${path}/${directory}/${name}` }) as const,
-  )
+  const deletions = [paths.claim(name), paths.job(name)].map((path) => ({ type: 'delete', path }) as const)
   try {
     await retryAcrossSessions(zk, signal, () => changes.track(zk.multi([...deletions, ...more], { retry: retries.none, signal })))
     return true

@@ -1,17 +1,15 @@
 // Inspects and repairs a queue without taking its jobs: the counts, single jobs, and the jobs in `failed`.
 
-import { isZooKeeperError } from '@tskeeper/client'
 import * as layouts from '@tskeeper/protocol/layouts'
 import { releaseLeaseOnDispose } from '../../lock/lease.ts'
 import { readNode } from '../../nodes/directory.ts'
 import { unlessAborted, type WaitOptions, withRecipeTimeout } from '../../session/cancellation.ts'
-import { retryAcrossSessions } from '../../session/retry.ts'
 import { type Failure, failureReasonPath, readFailure, sweepFailureReasons } from '../failure-reasons.ts'
 import { type Job, JobQueue } from '../job-queue.ts'
 import { QueueExtension } from '../queue-extension.ts'
 import type { TakenEntry } from '../take/taken-entry.ts'
 import { findFailedJobs, findJobs, handleOf, type JobSelector, refuseCopies } from './find-jobs.ts'
-import { type JobState, jobStateOf, type ListedJob, pagesOf, readListedJob, type Steps, stepsOf } from './job-listing.ts'
+import { type JobState, jobStateOf, type ListedJob, pagesOf, readListedJob, type Steps, statOf, stepsOf } from './job-listing.ts'
 
 /** The jobs of a queue, by state. */
 export interface JobCounts {
@@ -66,19 +64,18 @@ export async function countJobs<T>(queue: JobQueue<T>, signal: AbortSignal): Pro
     queue.extension.ask({ kind: 'count', nowMs, isRankTime: queue.isRankTime }, signal),
     new QueueExtension(queue.home.failed).ask({ kind: 'size' }, signal),
   ])
-  const read = async (entry: layouts.JobName): Promise<{ readonly entry: layouts.JobName; readonly ctime: number }[]> => {
-    const stat = await retryAcrossSessions(zk, signal, () => zk.exists(paths.job(entry.name))).catch((error: unknown) =>
-      isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error),
-    )
+  const read = async (name: string): Promise<{ readonly job: layouts.JobName; readonly ctimeMs: number } | null> => {
+    const job = layouts.parseJobName(name)
+    const stat = await statOf(zk, paths.job(name), signal)
     // A worker may have finished the job meanwhile.
-    return stat === null ? [] : [{ entry, ctime: stat.ctime }]
+    return job === null || stat === null || stat === 'hidden' ? null : { job, ctimeMs: stat.ctime }
   }
-  const jobs = (await Promise.all([...oldest, ...eldest].flatMap((name) => layouts.parseJobName(name) ?? []).map(read))).flat()
+  const candidates = (await Promise.all([...oldest, ...eldest].map(read))).filter((each) => each !== null)
   const ageOf = (times: number[]): number | null => (times.length === 0 ? null : Math.max(0, nowMs - Math.min(...times)))
-  const waitingSince = jobs
-    .filter(({ entry }) => oldest.includes(entry.name))
-    .map(({ entry, ctime }) => Math.max(ctime, queue.dueMs(entry)))
-  const dueSince = jobs.map(({ entry, ctime }) => layouts.firstDueMs(entry, ctime, queue.isRankTime))
+  const waitingSince = candidates
+    .filter(({ job }) => oldest.includes(job.name))
+    .map(({ job, ctimeMs }) => Math.max(ctimeMs, queue.dueMs(job)))
+  const dueSince = candidates.map(({ job, ctimeMs }) => layouts.firstDueMs(job, ctimeMs, queue.isRankTime))
   const oldestAgeMs = ageOf(dueSince.filter((timeMs) => timeMs <= nowMs || waiting + running > 0)) ?? 0
   return { waiting, running, delayed, failed, oldestWaitingMs: ageOf(waitingSince), oldestAgeMs }
 }
@@ -86,21 +83,20 @@ export async function countJobs<T>(queue: JobQueue<T>, signal: AbortSignal): Pro
 /** Finds a job by its id, its key, or a path that it has had. */
 export async function findJob<T>(
   queue: JobQueue<T>,
-  job: NonNullable<JobSelector>,
+  selector: NonNullable<JobSelector>,
   signal: AbortSignal,
 ): Promise<FoundJob<Job<T, Uint8Array>> | null> {
   const { zk, paths } = queue
   const failed = new JobQueue(...queue.failed)
-  const handle = handleOf(queue, job, 'job')
+  const handle = handleOf(queue, selector, 'job')
   // A job that is requeued between the first two searches is in neither result, so both run twice.
-  for (let misses = 0; misses < 2;) {
-    const [entry] = await findJobs(queue, handle, signal)
-    if (entry !== undefined) {
-      const claim = await retryAcrossSessions(zk, signal, () =>
-        zk.exists(`${path}/${layouts.CLAIMS_DIRECTORY}/${entry.name}`),
-      ).catch((error: unknown) => isZooKeeperError(error, 'NO_AUTH') || Promise.reject(error))
-      const state = jobStateOf(claim !== null, queue.dueMs(entry), zk.runtime.clock.nowMs())
-      const listed = await readListedJob(queue, state, entry, signal)
+  let misses = 0
+  while (misses < 2) {
+    const [job] = await findJobs(queue, handle, signal)
+    if (job !== undefined) {
+      const isClaimed = (await statOf(zk, paths.claim(job.name), signal)) !== null
+      const state = jobStateOf(isClaimed, queue.dueMs(job), zk.runtime.clock.nowMs())
+      const listed = await readListedJob(queue, state, job, signal)
       if (listed !== null) return Object.assign(listed, { state })
       continue
     }
@@ -135,7 +131,8 @@ async function* failedNames(failed: JobQueue, step: Steps, countMax: number): As
   let left = countMax
   for await (const names of pagesOf(failed, 'all', null, step)) {
     yield names.slice(0, left)
-    if ((left -= names.length) <= 0) return
+    left -= names.length
+    if (left <= 0) return
   }
 }
 
@@ -155,13 +152,13 @@ export async function readFailedJob(failed: JobQueue, name: layouts.JobName): Pr
   const node = await readNode(zk, path, null)
   if (node === null) return null
   const ending =
-    (what: string, end: (entry: TakenEntry, signal: AbortSignal) => Promise<void>) =>
+    (what: string, end: (taken: TakenEntry, signal: AbortSignal) => Promise<void>) =>
     (options?: WaitOptions): Promise<boolean> =>
       withRecipeTimeout(zk, `${what} ${path}`, options, async (signal) => {
-        const entry = await failed.takeNamed(name, signal)
-        if (entry === null) return false
-        await using _ = releaseLeaseOnDispose(entry, signal)
-        await end(entry, signal)
+        const taken = await failed.takeNamed(name, signal)
+        if (taken === null) return false
+        await using _ = releaseLeaseOnDispose(taken, signal)
+        await end(taken, signal)
         return true
       })
   const failure = await readFailure(zk, failureReasonPath(failed.path, name), node.stat)
@@ -170,7 +167,7 @@ export async function readFailedJob(failed: JobQueue, name: layouts.JobName): Pr
     path,
     data: node.data,
     ...failure,
-    requeue: ending('requeuing', (entry, signal) => entry.requeue({ signal })),
-    discard: ending('discarding', (entry, signal) => entry.acknowledge({ signal })),
+    requeue: ending('requeuing', (taken, signal) => taken.requeue({ signal })),
+    discard: ending('discarding', (taken, signal) => taken.acknowledge({ signal })),
   }
 }

@@ -1,6 +1,6 @@
 // Lists the waiting, delayed and running jobs of a queue without taking them.
 
-import { decodeText, isZooKeeperError, type NodeValue, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { decodeText, isZooKeeperError, type NodeValue, type Stat, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import * as checks from '@tskeeper/client/internal/argument-checks'
 import * as layouts from '@tskeeper/protocol/layouts'
 import * as queues from '@tskeeper/protocol/queues'
@@ -116,14 +116,15 @@ export async function* pagesOf<T>(
   let zxid: number | null = null
   do {
     const page: queues.JobQueries['page']['answer'] = await step((signal) => extension.ask({ ...query, after, zxid }, signal))
-    const entries = page.names.flatMap((name) => layouts.parseJobName(name) ?? [])
+    const jobs = page.names.flatMap((name) => layouts.parseJobName(name) ?? [])
     // The client may have moved to a member without an index, whose listing also shows the later jobs.
     const zxidMax = page.zxid === null ? zxid : null
-    for (let start = 0; start < entries.length; start += size) {
-      const part = entries.slice(start, start + size)
+    for (let start = 0; start < jobs.length; start += size) {
+      const part = jobs.slice(start, start + size)
       yield zxidMax === null ? part : await step((signal) => createdUntil(zk, paths, part, zxidMax, signal))
     }
-    ;({ next: after, zxid } = page)
+    after = page.next
+    zxid = page.zxid
   } while (after !== null)
 }
 
@@ -131,53 +132,64 @@ export async function* pagesOf<T>(
 async function createdUntil(
   zk: ZooKeeper,
   paths: QueuePaths,
-  entries: layouts.JobName[],
+  jobs: layouts.JobName[],
   zxid: number,
   signal: AbortSignal,
 ): Promise<layouts.JobName[]> {
-  const statOf = ({ name }: layouts.JobName) =>
-    retryAcrossSessions(zk, signal, () => zk.exists(paths.job(name))).catch((error: unknown) =>
-      isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error),
-    )
-  const stats = await Promise.all(entries.map(statOf))
-  return entries.filter((_, at) => (stats[at]?.czxid ?? Number.POSITIVE_INFINITY) <= zxid)
+  const isOld = async ({ name }: layouts.JobName): Promise<boolean> => {
+    const stat = await statOf(zk, paths.job(name), signal)
+    return stat !== null && stat !== 'hidden' && stat.czxid <= zxid
+  }
+  const verdicts = await Promise.all(jobs.map(isOld))
+  return jobs.filter((_, at) => verdicts[at])
+}
+
+/** Null if the node is missing, and `hidden` if its ACL hides it. */
+export async function statOf(zk: ZooKeeper, path: string, signal: AbortSignal): Promise<Stat | 'hidden' | null> {
+  try {
+    return await retryAcrossSessions(zk, signal, () => zk.exists(path))
+  } catch (error) {
+    if (isZooKeeperError(error, 'NO_AUTH')) return 'hidden'
+    throw error
+  }
 }
 
 export function jobStateOf(isClaimed: boolean, dueMs: number, nowMs: number): JobState {
-  return isClaimed ? 'running' : dueMs <= nowMs ? 'waiting' : 'delayed'
+  if (isClaimed) return 'running'
+  return dueMs <= nowMs ? 'waiting' : 'delayed'
 }
 
 /** Returns null if the job has ended since it was listed. */
 export async function readListedJob<T>(
   queue: JobQueue<T>,
   state: JobState,
-  entry: layouts.JobName,
+  job: layouts.JobName,
   signal: AbortSignal,
 ): Promise<ListedJob<Job<T, Uint8Array>> | null> {
-  const path = queue.paths.job(entry.name)
+  const path = queue.paths.job(job.name)
   /** Undefined if the node's ACL hides it. */
   const read = (path: string): Promise<NodeValue | null | undefined> =>
     readNode(queue.zk, path, signal).catch((error: unknown) =>
       isZooKeeperError(error, 'NO_AUTH') ? undefined : Promise.reject(error),
     )
-  const [node, claim] = await Promise.all([read(path), state === 'running' ? read(queue.paths.claim(entry.name)) : undefined])
+  const [node, claim] = await Promise.all([read(path), state === 'running' ? read(queue.paths.claim(job.name)) : undefined])
   if (node === null || claim === null) return null
-  const dueMs = queue.dueMs(entry)
-  const job = {
+  const dueMs = queue.dueMs(job)
+  const listed = {
     id: layouts.jobIdOf(path),
     path,
     data: node?.data ?? null,
     queuedAtMs: node?.stat.ctime ?? null,
-    firstDueMs: node === undefined ? entry.idTimeMs || null : layouts.firstDueMs(entry, node.stat.ctime, queue.isRankTime),
+    firstDueMs: node === undefined ? job.idTimeMs || null : layouts.firstDueMs(job, node.stat.ctime, queue.isRankTime),
     dueMs: layouts.isDelayed({ retryAtMs: dueMs }) ? dueMs : null,
-    attempts: entry.attempts + (node === undefined ? 0 : Math.max(0, layouts.claimCountOf(node.stat))),
+    attempts: job.attempts + (node === undefined ? 0 : Math.max(0, layouts.claimCountOf(node.stat))),
     worker: claim === undefined ? null : workerOf(claim),
   }
   const decode = (): Job<T, Uint8Array> => {
     if (node === undefined) throw new ZooKeeperError('NO_AUTH', `this client may not read the job ${path}`, { path })
     return queue.decode(node.data)
   }
-  return Object.defineProperty(job, 'decode', { value: decode }) as ListedJob<Job<T, Uint8Array>>
+  return Object.defineProperty(listed, 'decode', { value: decode }) as ListedJob<Job<T, Uint8Array>>
 }
 
 function workerOf({ data, stat }: NodeValue): JobWorker {

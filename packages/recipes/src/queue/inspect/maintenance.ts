@@ -7,7 +7,6 @@ import {
   encodeText,
   isZooKeeperError,
   OPEN_ACL,
-  type Stat,
   type TransactionOperation,
   type ZooKeeper,
   ZooKeeperError,
@@ -22,11 +21,12 @@ import { retryAcrossSessions } from '../../session/retry.ts'
 import { WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
 import { failureReasonPath } from '../failure-reasons.ts'
 import { JobQueue } from '../job-queue.ts'
+import { QueuePaths } from '../queue-paths.ts'
 import { settingAcl } from '../queue-setting.ts'
 import { type JobLocation, type Removal, removeUnclaimed } from './cancel-jobs.ts'
 import { findFailedJobs, type QueueLocation, refuseCopies } from './find-jobs.ts'
 import { readFailedJob } from './job-inspection.ts'
-import { NAMES_PAGE, pagesOf, type Steps, stepsOf } from './job-listing.ts'
+import { NAMES_PAGE, pagesOf, type Steps, statOf, stepsOf } from './job-listing.ts'
 
 /** How many jobs are read at once to be requeued. Each can have a megabyte of data. */
 const COPIED_JOBS = 128
@@ -85,8 +85,13 @@ async function changeFailed<T>(
   const changeOne = async (name: string): Promise<void> => {
     const job = await readFailedJob(failed, layouts.parseJobName(name) as layouts.JobName)
     if (job === null) return
-    if (acl === null) await (protecting ??= step((signal) => protectClaimsDirectory(zk, path, signal)))
-    progress[(await job[action]()) ? 'onChanged' : 'onTaken']?.(job.id)
+    if (acl === null) {
+      protecting ??= step((signal) => protectClaimsDirectory(zk, path, signal))
+      await protecting
+    }
+    const isChanged = await job[action]()
+    if (isChanged) progress.onChanged(job.id)
+    else progress.onTaken?.(job.id)
   }
   const named = new Set<string>()
   const unknown: queues.JobHandle[] = []
@@ -97,12 +102,13 @@ async function changeFailed<T>(
     if (copies[0] === undefined) unknown.push(handle)
     else named.add(copies[0].name)
   }
-  if (!isAll) return await forEach([...named], changeOne).then(() => unknown)
+  if (!isAll) {
+    await forEach([...named], changeOne)
+    return unknown
+  }
   const confirm = async (): Promise<void> => progress.confirm(await failed.size(undefined))
-  for await (const page of afterFirst(
-    pagesOf(failed, 'all', null, step, action === 'discard' ? NAMES_PAGE : COPIED_JOBS),
-    confirm,
-  )) {
+  const pages = pagesOf(failed, 'all', null, step, action === 'discard' ? NAMES_PAGE : COPIED_JOBS)
+  for await (const page of afterFirst(pages, confirm)) {
     // A job that was put into `failed` directly has no name to return to.
     const hasFailed = (job: layouts.JobName): boolean => layouts.nameBeforeFailure(job) !== null
     const deletions = await step((signal) => deletionsOf(failed, page.filter(hasFailed), signal))
@@ -131,16 +137,17 @@ async function* afterFirst(
 async function deletionsOf(queue: QueueLocation, jobs: readonly layouts.JobName[], signal: AbortSignal): Promise<Removal[]> {
   const { zk, path } = queue
   if (jobs.every((job) => failureReasonPath(path, job) === null)) return jobs.map(({ name }) => ({ name, more: [] }))
-  const statOf = (node: string): Promise<Stat | null> => {
-    const reading = retryAcrossSessions(zk, signal, () => zk.exists(node))
-    return unless(['NO_AUTH'], reading)
+  const childCountOf = async (node: string): Promise<number> => {
+    const stat = await statOf(zk, node, signal)
+    return stat === null || stat === 'hidden' ? 0 : stat.numChildren
   }
-  const [reasons, entries] = await Promise.all([statOf(`${path}/reasons`), statOf(queue.paths.entries)])
-  const reasonCount = reasons?.numChildren ?? 0
+  const [reasonCount, jobCount] = await Promise.all([childCountOf(queue.paths.reasons), childCountOf(queue.paths.entries)])
   // Usually all jobs have a reason, or none. A wrong guess only fails the batch.
   const exists = async (reason: string): Promise<boolean> => {
     if (reasonCount === 0) return false
-    return reasonCount >= (entries?.numChildren ?? 0) || (await statOf(reason)) !== null
+    if (reasonCount >= jobCount) return true
+    const stat = await statOf(zk, reason, signal)
+    return stat !== null && stat !== 'hidden'
   }
   const deletionOf = async (job: layouts.JobName): Promise<Removal> => {
     const reason = failureReasonPath(path, job)
@@ -164,7 +171,8 @@ async function requeuesOf(
     const reading = Promise.all([readNode(zk, node, signal), retryAcrossSessions(zk, signal, () => lastingAcl(zk, node))])
     const [value, acl] = (await unless(['NO_NODE', 'NO_AUTH'], reading)) ?? [null, []]
     if (value === null || hasHiddenPasswords(acl)) return null
-    const path = `${queue.paths.entries}/${layouts.requeuedName(layouts.parseJobName(name) as layouts.JobName)}`
+    const job = layouts.parseJobName(name) as layouts.JobName
+    const path = queue.paths.job(layouts.requeuedName(job) as string)
     const copy: TransactionOperation = { type: 'create', path, data: value.isNull ? null : value.data, acl }
     return { name, version: value.stat.version, more: [...more, copy], byteCount: value.data.length + JSON.stringify(acl).length }
   }
@@ -180,37 +188,51 @@ async function removeInBatches(
   progress: Progress,
 ): Promise<string[]> {
   const { zk } = queue
-  const entries = queue.paths.entries
-  const batches = [] as Removal[][]
-  const refused = [] as string[]
-  const operationBytes = OPERATION_BYTES + encodeText(zk.chroot + entries).length
-  let byteCount = Number.POSITIVE_INFINITY
-  for (const removal of removals) {
-    const own = (3 + removal.more.length) * (operationBytes + removal.name.length) + (removal.byteCount ?? 0)
-    if ((byteCount += own) > TRANSACTION_BYTES_MAX) [batches[batches.length], byteCount] = [[], own]
-    batches.at(-1)?.push(removal)
-  }
-  const commit = async (batch: Removal[], changes: WriteOutcomeTracker, signal: AbortSignal): Promise<void> => {
-    const outcome = await removeUnclaimed(queue, batch, changes, signal).catch((error: unknown) =>
-      isZooKeeperError(error) && !error.mayHaveBeenApplied && !signal.aborted ? null : Promise.reject(error),
-    )
-    if (outcome === 'deleted') return batch.forEach(({ name }) => progress.onChanged(layouts.jobIdOf(name)))
+  const refused: string[] = []
+  const commit = async (batch: readonly Removal[], signal: AbortSignal): Promise<void> => {
+    const changes = new WriteOutcomeTracker()
+    const outcome = await removeUnclaimed(queue, batch, changes, signal).catch((error: unknown) => {
+      const isRefusal = isZooKeeperError(error) && !error.mayHaveBeenApplied && !signal.aborted
+      if (!isRefusal) throw error
+      return 'refused'
+    })
     // After a lost reply, a job that is gone counts as changed.
     const isGone = async (name: string): Promise<boolean> =>
-      changes.count > 0 && (await retryAcrossSessions(zk, signal, () => zk.exists(`${entries}/${name}`))) === null
-    await forEach(batch, async ({ name }) =>
-      (await isGone(name)) ? progress.onChanged(layouts.jobIdOf(name)) : refused.push(name),
-    )
+      changes.count > 0 && (await retryAcrossSessions(zk, signal, () => zk.exists(queue.paths.job(name)))) === null
+    await forEach(batch, async ({ name }) => {
+      if (outcome === 'deleted' || (await isGone(name))) progress.onChanged(layouts.jobIdOf(name))
+      else refused.push(name)
+    })
   }
-  await forEach(batches, (batch) => step((signal) => commit(batch, new WriteOutcomeTracker(), signal)))
+  await forEach(batchesOf(queue, removals), (batch) => step((signal) => commit(batch, signal)))
   return refused
+}
+
+function batchesOf({ zk, paths }: QueueLocation, removals: readonly Removal[]): Removal[][] {
+  const operationBytes = OPERATION_BYTES + encodeText(zk.chroot + paths.entries).length
+  const batches: Removal[][] = []
+  let byteCount = 0
+  for (const removal of removals) {
+    // The job's delete, the create and the delete of its claim, and the rest.
+    const operationCount = 3 + removal.more.length
+    const ownBytes = operationCount * (operationBytes + removal.name.length) + (removal.byteCount ?? 0)
+    if (batches.length === 0 || byteCount + ownBytes > TRANSACTION_BYTES_MAX) {
+      batches.push([])
+      byteCount = 0
+    }
+    batches.at(-1)?.push(removal)
+    byteCount += ownBytes
+  }
+  return batches
 }
 
 /** Awaits all running calls before it throws, so that every job that has changed is reported. */
 async function forEach<T>(items: readonly T[], change: (item: T) => Promise<unknown>): Promise<void> {
-  for (let start = 0; start < items.length; start += SINGLE_JOBS)
-    for (const outcome of await Promise.allSettled(items.slice(start, start + SINGLE_JOBS).map(change)))
-      if (outcome.status === 'rejected') throw outcome.reason
+  for (let start = 0; start < items.length; start += SINGLE_JOBS) {
+    const outcomes = await Promise.allSettled(items.slice(start, start + SINGLE_JOBS).map(change))
+    const failure = outcomes.find((outcome) => outcome.status === 'rejected')
+    if (failure !== undefined) throw failure.reason
+  }
 }
 
 /** The servers delete the directory of an empty queue. Creates it with the ACL of `model`, and returns whether it exists. */
