@@ -27,7 +27,7 @@ export const DATA_BYTES_MAX = 4096
 /** The maximum number of concurrent reads. */
 const CONCURRENT_READS_MAX = 64
 /** Names that are parsed between two pauses: about a millisecond of work. */
-export const SLICE_NAMES = 1000
+const SLICE_NAMES = 1000
 
 /** Extracts the display `text` from a node's data. `read` returns the data, and `decode` is a lenient UTF-8 decoder. */
 export async function displayTextOfNodeData(
