@@ -209,6 +209,7 @@ const OUR_NAMES: ReadonlySet<string> = new Set([
   'data_disk_free_bytes',
   'memory_limit',
   'memory_refused_writes',
+  'queue_indexes_refused',
   'memory_used',
   'sequence_counter_max',
   'connections_kept',

@@ -28,7 +28,7 @@ import { runCommand } from '../../../packages/cli/src/run-command.ts'
 import { openHistory } from '../../../packages/history/src/history-source.ts'
 import { readJournals } from '../../../packages/history/src/journal-reader.ts'
 import { PastTree } from '../../../packages/history/src/past-tree.ts'
-import { isRepeatedRetry, parseJobName } from '../../../packages/protocol/src/layouts/queue.ts'
+import { isDelayedRetry, parseJobName } from '../../../packages/protocol/src/layouts/queue.ts'
 import { idleTake } from '../../../packages/recipes/test/support/queue-routes.ts'
 import { SignOuts } from '../../../packages/server/src/admin/console/sign-outs.ts'
 import { checkDataLocation } from '../../../packages/server/src/config/data-location.ts'
@@ -572,7 +572,7 @@ test.each(WITH_LIMITS)('a job that a handler of %s has given back keeps its dela
   await using server = await startOn(format)
   await using zk = await connect(`${HOST}:${server.port}`)
   const name = parseJobName((await zk.children('/callbacks/entries')).join())
-  expect(name !== null && isRepeatedRetry(name)).toBe(true)
+  expect(name !== null && isDelayedRetry(name)).toBe(true)
   const queue = new FifoQueue(zk, '/callbacks')
   expect(await queue.poll()).toBeNull()
   for await (const { id } of queue.jobs('delayed')) await queue.runNow(id)

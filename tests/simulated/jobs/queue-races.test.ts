@@ -7,7 +7,7 @@ import { keyPrefixOf } from '@tskeeper/protocol/layouts'
 import { FifoQueue, textCodec } from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
 import { PendingTreeView } from '../../../packages/core/src/txn/pending-view.ts'
-import { ServedQueue } from '../../../packages/server/src/queues/served-queue.ts'
+import { QueueIndexes } from '../../../packages/server/src/queues/queue-indexes.ts'
 import { patchMethod } from '../../../packages/simulator/src/probe/patch-method.ts'
 import type { Machine } from '../../../packages/simulator/src/world/machine.ts'
 import { serverAddress } from '../../../packages/simulator/src/world/server-node.ts'
@@ -240,10 +240,10 @@ const BUGS: readonly Bug[] = [
     /"old .* entries/,
     (seed) => putKeys('leader', seed),
     () =>
-      patchMethod(ServedQueue, 'build', (original) => {
-        return function (this: ServedQueue, add: unknown): unknown {
-          this.isReady = true
-          return original.call(this, add)
+      patchMethod(QueueIndexes, 'open', (original) => {
+        return function (this: QueueIndexes, entries: string): unknown {
+          const queue = original.call(this, entries)
+          return queue === 'building' ? this['byPath'].get(entries)?.queue : queue
         }
       }),
   ],

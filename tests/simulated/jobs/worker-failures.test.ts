@@ -41,6 +41,8 @@ describe.each(ROUTES)('%s', (route) => {
     'after %s, no job waits beside a free slot, and none starves: seed %i',
     async (failure, seed) => {
       const fleet = await WorkerFleet.start(seed, { route, kind: KIND_NAMES[seed % 3] as Kind })
+      // Only the workers' clocks decide what is due.
+      for (const { machine } of fleet.site.nodes) machine.wallOffsetMs += fleet.oneOf(0, 3_600_000, -3_600_000)
       const attemptsMax = fleet.oneOf(5, 1_000, Number.POSITIVE_INFINITY)
       const add = () => fleet.addWorker(work, { attemptsMax, concurrency: fleet.oneOf(1, 4, 8), timeoutMs: 3_000, backoff: 300 })
       const victims = Array.from({ length: fleet.oneOf(3, 6, 16) }, add)
@@ -67,15 +69,15 @@ describe.each(ROUTES)('%s', (route) => {
     },
   )
 
-  test.each(KIND_NAMES)('in a %s, jobs that keep failing share the time with a backlog and with later retries', async (kind) => {
+  test.each(KIND_NAMES)('in a %s, jobs that keep failing starve neither a backlog nor later retries', async (kind) => {
     const fleet = await WorkerFleet.start(FIRST_SEED, { route, kind })
     for (let count = 0; count < 4; count++) fleet.put('hangs')
     fleet.put('stumbles 0')
     for (let count = 0; count < 200; count++) fleet.put(`works 20 ${count}`)
     fleet.addWorker(work, { timeoutMs: 300, backoff: 600 })
-    await fleet.until(() => fleet.done.has('stumbles 0'), 10_000, 'a retry starves')
-    expect(fleet.done.size).toBeLessThan(150)
-    await fleet.until(() => fleet.done.size === 201, 12_000, 'first attempts starve')
+    await fleet.until(() => fleet.done.size >= 200, 7_000, 'first attempts starve')
+    expect(fleet.done.has('stumbles 0')).toBe(false)
+    await fleet.until(() => fleet.done.has('stumbles 0'), 3_000, 'a retry starves')
   })
 
   test('a handler gets its signal and the time to clean up, however long the event loop was blocked', async () => {

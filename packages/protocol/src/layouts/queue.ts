@@ -1,6 +1,6 @@
 // Queue jobs are named `_c_<uuid>-entry-<rank>-<number>`, with a UUID of version 7 that tells when the job was first due.
 // The rank has a fixed width, to distinguish it from the number.
-// Jobs are taken in order of rank, and within a rank in order of creation.
+// Jobs are taken in order of rank, and within a rank in order of creation, except for delayed retries: see `isDelayedRetry`.
 //
 // A job that is delayed or waits for another attempt has `retry-<attempts>-<due time>-` before that name. kazoo does not read
 // this prefix, and takes the job like any other. The attempts have a leading zero if a handler has given the job back with a delay.
@@ -8,7 +8,7 @@
 // A deduplication key is part of the name, too: `_c_<uuid>-key=<key>=entry-...`. So it lasts exactly as long as the job is in the
 // queue, whichever library renames or deletes the job.
 
-import { parseSequence } from './sequence.ts'
+import { parseSequence, SEQUENCE_DIGITS, SEQUENCE_MAX } from './sequence.ts'
 
 /** The child nodes of a queue. kazoo's LockingQueue also uses `entries` and `taken`. */
 export const ENTRIES_DIRECTORY = 'entries'
@@ -46,9 +46,14 @@ export interface JobName {
   readonly attempts: number
   /** The time of the next attempt, in milliseconds since 1970; 0 without a delay or retry. See also `isDelayed`. */
   readonly retryAtMs: number
+  /** See `lastingIdOf`. */
+  readonly lastingId: string
   /** The time in the job's id, at which it was first due. 0 if the id is no UUID of version 7. */
   readonly idTimeMs: number
 }
+
+/** The parts of a name by which jobs are ordered. */
+export type JobPlace = Pick<JobName, 'name' | 'rank' | 'sequence' | 'retryAtMs' | 'idTimeMs'>
 
 /**
  * A node with a longer name is no job. That bounds the work and the reply of each request about a queue. The recipes' longest names, those
@@ -91,6 +96,17 @@ export function jobIdOf(path: string): string {
   return at < 0 ? name : name.slice(at + 3, at + 39)
 }
 
+/** Like `jobIdOf`, but a name without a UUID loses the prefix of its retries. */
+export function lastingIdOf(name: string): string {
+  return withoutRetry(jobIdOf(name))
+}
+
+/** The time in a job's id. 0 if it is no UUID of version 7. */
+export function timeOfId(id: string): number {
+  if (id[8] !== '-' || id[13] !== '-' || id[14] !== '7') return 0
+  return numberAt(id, 0, 8, 16) * 0x1_0000 + numberAt(id, 9, 4, 16) || 0
+}
+
 /** Whether a text can be a result of `jobIdOf`. */
 export function isJobId(text: string): boolean {
   return /^[\da-f-]{36}$/.test(text) || (!text.includes('/') && parseJobName(text) !== null)
@@ -112,10 +128,9 @@ export function parseClaimText(text: string): { readonly mark: string; readonly 
   return space < 0 ? { mark: text, workerName: '' } : { mark: text.slice(0, space), workerName: text.slice(space + 1) }
 }
 
-/** Matches the rank in a job's name. Three-digit ranks come from kazoo's LockingQueue, which uses the same directories. */
-const KIND = /^.*(entry-(\d{15}|\d{3})-)/s
-
-const TIMED_ID = /^_c_[\da-f]{8}-[\da-f]{4}-7/
+/** Three-digit ranks come from kazoo's LockingQueue, which uses the same directories. */
+const KAZOO_RANK_DIGITS = 3
+const KIND = 'entry-'
 const RETRY = /^retry-(\d{1,15})-(\d{1,16})-/
 
 /** The smallest real due time. Smaller values only make the name unique for a job that was requeued without a delay. */
@@ -146,21 +161,36 @@ export function isDelayed({ retryAtMs }: Pick<JobName, 'retryAtMs'>): boolean {
   return retryAtMs >= DELAYED_FROM_MS
 }
 
-/** Whether the job was requeued with a delay after its second or a later attempt, or was postponed. Such a job is called a *repeater*. */
-export function isRepeatedRetry(entry: Pick<JobName, 'name' | 'attempts' | 'retryAtMs'>): boolean {
-  return isDelayed(entry) && (entry.attempts > 1 || /^retry-0\d/.test(entry.name))
+/**
+ * Whether the job was retried or given back with a delay. Such a job joins its queue anew when it is due. All others keep their places,
+ * also those that were put with a delay.
+ */
+export function isDelayedRetry(job: Pick<JobName, 'name' | 'attempts' | 'retryAtMs'>): boolean {
+  return isDelayed(job) && (job.attempts > 0 || /^retry-0\d/.test(job.name))
 }
 
 /** Returns null if `name` is not a job's name. */
 export function parseJobName(name: string): JobName | null {
   if (name.length > JOB_NAME_LENGTH_MAX) return null
-  const [, kind, rank] = KIND.exec(name) ?? []
-  const sequence = kind === undefined ? null : parseSequence(name, kind)
+  const kindAt = name.lastIndexOf(KIND)
+  const rankAt = kindAt + KIND.length
+  const rankDigits = name[rankAt + KAZOO_RANK_DIGITS] === '-' ? KAZOO_RANK_DIGITS : RANK_DIGITS
+  const rank = numberAt(name, rankAt, rankDigits, 10)
+  if (kindAt < 0 || Number.isNaN(rank) || name[rankAt + rankDigits] !== '-') return null
+  const sequence = sequenceAt(name, rankAt + rankDigits + 1)
   if (sequence === null) return null
-  const [prefix = '', attempts = 0, retryAtMs = 0] = RETRY.exec(name) ?? []
-  const firstName = name.slice(prefix.length)
-  const idTimeMs = TIMED_ID.test(firstName) ? Number.parseInt(firstName.slice(3, 11) + firstName.slice(12, 16), 16) : 0
-  return { name, rank: Number(rank), sequence, firstName, attempts: Number(attempts), retryAtMs: Number(retryAtMs), idTimeMs }
+  const retry = name.startsWith('retry-') ? RETRY.exec(name) : null
+  const lastingId = lastingIdOf(name)
+  return {
+    name,
+    rank,
+    sequence,
+    firstName: retry === null ? name : name.slice(retry[0].length),
+    attempts: Number(retry?.[1] ?? 0),
+    retryAtMs: Number(retry?.[2] ?? 0),
+    lastingId,
+    idTimeMs: timeOfId(lastingId),
+  }
 }
 
 /** How often a job has been claimed since it was created or renamed. Undoing a claim raises its `aversion`. */
@@ -169,7 +199,7 @@ export function claimCountOf(stat: { readonly cversion: number; readonly aversio
 }
 
 /** The time from which a job may be taken. With `isRankTime`, as in a delay queue, its rank counts as a time. */
-export function dueMs(entry: JobName, isRankTime: boolean): number {
+export function dueMs(entry: Pick<JobName, 'rank' | 'retryAtMs'>, isRankTime: boolean): number {
   return Math.max(entry.retryAtMs, isRankTime ? entry.rank : 0)
 }
 
@@ -178,7 +208,7 @@ export function dueMs(entry: JobName, isRankTime: boolean): number {
  * job can tell. So it does for a job whose delay was ended early.
  */
 export function firstDueMs(entry: JobName, ctimeMs: number, isRankTime: boolean): number {
-  const hasRun = entry.attempts > 0 || isRepeatedRetry(entry)
+  const hasRun = entry.attempts > 0 || isDelayedRetry(entry)
   const byEntry = Math.max(ctimeMs, hasRun ? 0 : dueMs(entry, isRankTime))
   return entry.idTimeMs === 0 ? byEntry : Math.min(entry.idTimeMs, byEntry)
 }
@@ -196,11 +226,16 @@ export function pauseRestMs(durationMs: number, ctimeMs: number, nowMs: number):
   return Math.abs(nowMs - ctimeMs) < durationMs ? Math.min(durationMs, ctimeMs + durationMs - nowMs) : 0
 }
 
-/** The order in which jobs are taken. The name breaks ties once the directory's sequence counter is exhausted. */
-export function compareJobs(left: JobName, right: JobName): number {
+/** The order of the jobs' places in their queue. Id and name break ties once the directory's sequence counter is exhausted. */
+export function compareJobs(left: JobPlace, right: JobPlace): number {
   // Unsigned, so that numbers after the counter's overflow come last. Sorted lists need a total order, which a circular one is not.
-  const byAge = left.rank - right.rank || (left.sequence >>> 0) - (right.sequence >>> 0)
-  return byAge || compareText(left.firstName, right.firstName) || compareText(left.name, right.name)
+  const byNumbers = left.rank - right.rank || (left.sequence >>> 0) - (right.sequence >>> 0) || left.idTimeMs - right.idTimeMs
+  return byNumbers || compareText(withoutRetry(left.name), withoutRetry(right.name)) || compareText(left.name, right.name)
+}
+
+/** The order of the times from which jobs may be taken. */
+export function compareDueTimes(left: JobPlace, right: JobPlace, isRankTime: boolean): number {
+  return dueMs(left, isRankTime) - dueMs(right, isRankTime) || compareJobs(left, right)
 }
 
 /** The limits of a queue, for all its workers together. Null means no limit. */
@@ -260,6 +295,28 @@ function hasOnlyKeys<Key extends string>(value: unknown, ...keys: Key[]): value 
 
 function isUpTo(value: unknown, max: number): value is number {
   return typeof value === 'number' && Number.isInteger(value) && value >= 1 && value <= max
+}
+
+/** The number with which a name ends from `start` on. */
+function sequenceAt(name: string, start: number): number | null {
+  const usual = name.length === start + SEQUENCE_DIGITS ? numberAt(name, start, SEQUENCE_DIGITS, 10) : Number.NaN
+  return usual <= SEQUENCE_MAX ? usual : parseSequence(name, name.slice(0, start))
+}
+
+/** The value of `count` lower-case digits, or NaN. It cuts out no text, because a new leader may have to read a million names. */
+function numberAt(text: string, start: number, count: number, radix: 10 | 16): number {
+  let value = 0
+  for (let at = start; at < start + count; at++) {
+    const code = text.charCodeAt(at)
+    if (code >= 0x30 && code <= 0x39) value = value * radix + (code - 0x30)
+    else if (radix === 16 && code >= 0x61 && code <= 0x66) value = value * radix + (code - 0x61 + 10)
+    else return Number.NaN
+  }
+  return value
+}
+
+function withoutRetry(name: string): string {
+  return name.startsWith('retry-') ? name.replace(RETRY, '') : name
 }
 
 function compareText(left: string, right: string): number {

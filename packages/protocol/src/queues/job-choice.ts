@@ -1,13 +1,17 @@
 // Chooses the jobs that a worker gets next. The leader calls it for a claim, a member for a look, and a client where servers cannot.
 //
-// Jobs come in the queue's order, with three exceptions. Jobs that keep failing return to their old positions again and again, so they
-// take turns with the others. A job that the worker could not move waits as if it were at the queue's end. And a job that may crash the
-// worker is handed out only as the worker's terms allow.
+// Jobs go by priority. Within a priority they keep their places, except for delayed retries, which join the queue anew when they are
+// due. In a delay queue, they go by time alone.
+//
+// A worker's terms make two exceptions. A job that the worker could not move waits as if it were at the queue's end. And a job that may
+// crash the worker is handed out only as the terms allow.
 
-import { compareJobs, dueMs, isRepeatedRetry, type JobName, pauseRestMs, type QueueLimits } from '../layouts/queue.ts'
-import { compareRepeaters, compareRetries, type JobIndex } from './job-index.ts'
+import { compareDueTimes, compareJobs, type JobName, pauseRestMs, type QueueLimits } from '../layouts/queue.ts'
+import { compareRetries, type JobIndex } from './job-index.ts'
+import type { JobRow } from './job-rows.ts'
 import { type ClaimRecord, claimsInWindow } from './rate-log.ts'
-import { merged } from './sorted-list.ts'
+import { DueSearch } from './row-list.ts'
+import { merged } from './sorting.ts'
 
 /** A job's *risk* is a sum of these. The recipes' `crash-isolation.ts` explains them. */
 export const Risk = { interrupted: 1, last: 2, suspect: 4 } as const
@@ -22,8 +26,8 @@ export interface WorkerTerms {
   /** The names of jobs to leave out, and of those that come after all others. */
   readonly skipped: readonly string[]
   readonly demoted: readonly string[]
-  /** The priorities whose failing jobs let the other jobs go first. Null means all. */
-  readonly yielding: readonly number[] | null
+  /** Ignored. Servers of 0.11.0 refuse terms without it, and workers of 0.11.0 also send a list. */
+  readonly yielding: null
   /** 0 if no job is a risk. */
   readonly attemptsMax: number
   /** Jobs with these risks are left out. */
@@ -58,14 +62,14 @@ export interface KnownQueue {
   /** The names whose state is newer than `index`, and that state. */
   readonly newer?: { readonly names: { has(name: string): boolean }; readonly index: JobIndex }
   /** How many attempts under the job's present name had no result. */
-  interruptionsOf(entry: JobName): number
-  /** The most jobs to visit in one list. */
+  interruptionsOf(job: Pick<JobName, 'name'>): number
+  /** The most due jobs to look at. Jobs that are not due do not count, and neither do blocks of deferred last attempts. */
   readonly scanMax: number
 }
 
 export interface Choice {
   readonly jobs: readonly { readonly name: string; readonly risk: number }[]
-  /** When the next job is due by the worker's clock, or Infinity. Complete only if `jobs` is short. */
+  /** No further job becomes due before this time by the worker's clock. Complete only if `jobs` is short. */
   readonly nextMs: number
   /** The risks of the due jobs that were left out. */
   readonly deferred: readonly number[]
@@ -93,69 +97,57 @@ export function riskOf({ attempts }: Pick<JobName, 'attempts'>, interruptions: n
 
 /** Up to `terms.count` free jobs that are due, as far as there is room. */
 export function chooseJobs(queue: KnownQueue, room: Pick<Room, 'count'>, terms: WorkerTerms): Choice {
-  const choice = { jobs: [] as Choice['jobs'][number][], nextMs: Number.POSITIVE_INFINITY, deferred: [] as number[] }
   const count = Math.min(terms.count, room.count)
-  if (count <= 0) return choice
+  const jobs: Choice['jobs'][number][] = []
+  const deferred = new Set<number>()
   const accepted = terms.accepted && [...terms.accepted]
-  for (const entry of inTurn(queue, terms, (atMs) => (choice.nextMs = Math.min(choice.nextMs, atMs)))) {
-    const risk = terms.attemptsMax === 0 ? 0 : riskOf(entry, queue.interruptionsOf(entry), terms.attemptsMax)
+  const search = new DueSearch(terms.nowMs)
+  for (const job of count > 0 ? offeredJobs(queue, terms, search) : []) {
+    if (job.attempts === search.leftOutAttempts) continue
+    const risk = terms.attemptsMax === 0 ? 0 : riskOf(job, queue.interruptionsOf(job), terms.attemptsMax)
     if (accepted?.includes(risk)) accepted.splice(accepted.indexOf(risk), 1)
     else if (terms.deferred.includes(risk)) {
-      if (!choice.deferred.includes(risk)) choice.deferred.push(risk)
+      deferred.add(risk)
+      // A last attempt shows in the job's name, so the lists can skip all further ones, however many there are.
+      if (risk === Risk.last) search.leftOutAttempts = job.attempts
       continue
     } else if (accepted !== null && (risk & Risk.interrupted) !== 0) break
-    if (choice.jobs.push({ name: entry.name, risk }) === count) break
+    jobs.push({ name: job.name, risk })
+    if (jobs.length === count) break
   }
-  return choice
+  return { jobs, nextMs: search.nextMs, deferred: [...deferred] }
 }
 
-/** The free jobs that are due, in the order of their turns. `onLater` gets the due times of those that come next. */
-function* inTurn(queue: KnownQueue, terms: WorkerTerms, onLater: (atMs: number) => void): Generator<JobName> {
-  const { nowMs, isRankTime, yielding } = terms
+/** The due jobs without those that the worker skips, and with those that it has demoted at the end. */
+function* offeredJobs(queue: KnownQueue, terms: WorkerTerms, search: DueSearch): Jobs {
   const skipped = new Set(terms.skipped)
   const demoted = new Set(terms.demoted)
-  const last = [] as JobName[]
-  /** `order` is the time by which the jobs are sorted, if any. Behind a job that waits for that time, none is due earlier. */
-  function* due(entries: Iterable<JobName>, isOld: boolean, order: 'rank' | 'retryAtMs' | null): Lane {
-    let left = queue.scanMax
-    for (const entry of entries) {
-      if (isOld && queue.newer?.names.has(entry.name)) continue
-      if (left-- === 0) return
-      const atMs = dueMs(entry, isRankTime)
-      if (atMs > nowMs) onLater(atMs)
-      else if (demoted.has(entry.name)) last.push(entry)
-      else if (!skipped.has(entry.name)) yield entry
-      if (atMs > nowMs && order !== null && entry[order] === atMs) return
-    }
+  const demotedJobs: JobRow[] = []
+  let scanCount = 0
+  for (const job of dueJobs(queue, terms.isRankTime, search)) {
+    scanCount += 1
+    if (scanCount > queue.scanMax) break
+    if (skipped.has(job.name)) continue
+    if (demoted.has(job.name)) demotedJobs.push(job)
+    else yield job
   }
-  const compareFailing = isRankTime ? compareRetries : compareRepeaters
-  const others: Lane[] = []
-  const repeaters: Lane[] = []
-  for (const index of queue.newer === undefined ? [queue.index] : [queue.index, queue.newer.index]) {
-    const isOld = index === queue.index
-    others.push(due(index.ready.from(), isOld, isRankTime ? 'rank' : null))
-    if (index.retries.size === 0) continue
-    const failing = (isRankTime ? index.repeatersByTime : index.repeatersByRank).from()
-    repeaters.push(due(failing, isOld, isRankTime ? 'retryAtMs' : null))
-    // These are due for a worker whose clock is ahead.
-    const early = [...due(index.unreached(), isOld, 'retryAtMs')]
-    others.push(
-      early
-        .filter((entry) => !isRepeatedRetry(entry))
-        .sort(compareJobs)
-        .values(),
-    )
-    repeaters.push(early.filter(isRepeatedRetry).sort(compareFailing).values())
-  }
-  const priorityOf = ({ rank }: JobName): number => (isRankTime ? 0 : rank)
-  const precedes = (other: JobName, repeater: JobName): boolean =>
-    compareJobs(other, repeater) < 0 ||
-    (priorityOf(other) === priorityOf(repeater) && (yielding?.includes(priorityOf(repeater)) ?? true))
-  const sorted = (lanes: Lane[], compare: typeof compareJobs): Lane =>
-    lanes.reduce((all, lane) => merged(all, lane, (left, right) => compare(left, right) < 0))
-  if (repeaters.length === 0) yield* sorted(others, compareJobs)
-  else yield* merged(sorted(others, compareJobs), sorted(repeaters, compareFailing), precedes)
-  yield* last.filter(({ name }) => !skipped.has(name)).sort(compareJobs)
+  yield* demotedJobs
 }
 
-type Lane = IteratorObject<JobName, undefined>
+/** The free jobs that are due, in the queue's order. */
+export function dueJobs({ index, newer }: Pick<KnownQueue, 'index' | 'newer'>, isRankTime: boolean, search: DueSearch): Jobs {
+  const dueIn = (list: 'inPlace' | 'retries' | 'byTime', compare: (left: JobRow, right: JobRow) => number): Jobs => {
+    const applied = index[list].due(search)
+    if (newer === undefined) return applied
+    const unchanged = applied.filter(({ name }) => !newer.names.has(name))
+    return merged(unchanged, newer.index[list].due(search), (left, right) => compare(left, right) < 0)
+  }
+  if (isRankTime) return dueIn('byTime', (left, right) => compareDueTimes(left, right, true))
+  return merged(dueIn('inPlace', compareJobs), dueIn('retries', compareRetries), precedesRetry)
+}
+
+function precedesRetry(job: JobRow, retry: JobRow): boolean {
+  return job.rank === retry.rank ? job.joinedMs <= retry.joinedMs : job.rank < retry.rank
+}
+
+type Jobs = IteratorObject<JobRow, undefined>

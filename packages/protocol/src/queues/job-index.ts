@@ -1,211 +1,281 @@
-// The jobs of one queue, by id, by key and in each order that a request needs. It holds only names. A server feeds it from its tree, and a
-// client from listings and a watch.
+// The jobs of one queue, in each order that a request needs. A job is a row of numbers (`job-rows.ts`), and an order is a list of rows
+// (`row-list.ts`).
+//
+// The index keeps no names. It knows a job by the number of its *node*, and asks its owner for the name: a server reads it from its tree,
+// and a client from a listing (`job-listing.ts`).
 
+import { assert } from '../basics/assert.ts'
 import {
+  compareDueTimes,
   compareJobs,
   dueMs,
   isDelayed,
-  isRepeatedRetry,
-  JOB_NAME_LENGTH_MAX,
+  isDelayedRetry,
   type JobName,
-  jobIdOf,
   keyPrefixOf,
+  lastingIdOf,
   parseJobName,
+  timeOfId,
 } from '../layouts/queue.ts'
-import { SortedList } from './sorted-list.ts'
+import { type JobRow, JobRows, RowState } from './job-rows.ts'
+import { type ListRules, RowList } from './row-list.ts'
+import { Pace } from './sorting.ts'
 
-/** Jobs by a text that nearly always belongs to one: copies of a job share its id, and `requeue` ignores keys. */
-class EntryTable {
-  private readonly entries = new Map<string, JobName | SortedList<JobName>>()
+/** Reading a name costs about as much as this many comparisons. */
+const NAME_COST = 64
 
-  /** In the queue's order. */
-  all(text: string): Iterable<JobName> {
-    const found = this.entries.get(text)
-    return found instanceof SortedList ? found.from() : found === undefined ? [] : [found]
-  }
-
-  last(text: string): JobName | undefined {
-    const found = this.entries.get(text)
-    return found instanceof SortedList ? found.lastBefore(() => false) : found
-  }
-
-  add(text: string, entry: JobName): void {
-    const found = this.entries.get(text)
-    if (found === undefined) return void this.entries.set(text, entry)
-    const list = found instanceof SortedList ? found : new SortedList(compareJobs)
-    if (list !== found) list.add(found as JobName)
-    list.add(entry)
-    this.entries.set(text, list)
-  }
-
-  delete(text: string, entry: JobName): void {
-    const found = this.entries.get(text)
-    if (!(found instanceof SortedList && found.delete(entry) && found.size > 0)) this.entries.delete(text)
-  }
+/** A child of the directory of jobs. */
+export interface JobNode {
+  /** A 32-bit integer other than 0. */
+  readonly node: number
+  readonly name: string
+  /** When the node was created, or else when the index's owner first saw it. */
+  readonly ctimeMs: number
 }
 
+const RULES = {
+  free: { holds: (_, state) => state === RowState.free, compare: compareJobs },
+  running: { holds: (_, state) => state === RowState.claimed, compare: compareJobs },
+  inPlace: {
+    holds: (job, state) => state === RowState.free && !job.isDelayedRetry,
+    compare: compareJobs,
+    dueMsOf: (job) => job.retryAtMs,
+  },
+  retries: {
+    holds: (job, state) => state === RowState.free && job.isDelayedRetry,
+    compare: compareRetries,
+    sortKeys: [(job) => job.retryAtMs, (job) => job.rank],
+    dueMsOf: (job) => job.retryAtMs,
+  },
+  byTime: {
+    holds: (_, state) => state === RowState.free,
+    compare: (left, right) => compareDueTimes(left, right, true),
+    sortKeys: [(job) => dueMs(job, true)],
+    dueMsOf: (job) => dueMs(job, true),
+  },
+  byRetryTime: {
+    holds: (job, state) => state === RowState.free && job.retryAtMs > 0,
+    compare: (left, right) => compareDueTimes(left, right, false),
+    sortKeys: [(job) => job.retryAtMs],
+  },
+  byId: {
+    holds: () => true,
+    compare: (left, right) => left.idTimeMs - right.idTimeMs || left.idHash - right.idHash || compareJobs(left, right),
+    sortKeys: [(job) => job.idTimeMs],
+  },
+  byKey: {
+    holds: (job) => job.keyHash !== 0,
+    compare: (left, right) => left.keyHash - right.keyHash || compareJobs(left, right),
+    sortKeys: [(job) => job.keyHash],
+  },
+} satisfies Record<string, ListRules>
+
 export class JobIndex {
-  /** The total length of all job names. */
-  nameLength = 0
-  /** The jobs with and without a claim, in the queue's order. */
-  readonly running: SortedList<JobName> = new SortedList(compareJobs)
-  readonly free: SortedList<JobName> = new SortedList(compareJobs)
-  /** The jobs whose ids have a time, by that time. */
-  readonly byAge: SortedList<JobName> = new SortedList(
-    (left, right) => left.idTimeMs - right.idTimeMs || compareJobs(left, right),
-  )
+  /** The jobs without and with a claim, by their places. */
+  readonly free: RowList
+  readonly running: RowList
+  /** The two lists of a choice: the free jobs that keep their places, and the delayed retries by priority and due time. */
+  readonly inPlace: RowList
+  readonly retries: RowList
+  /** The free jobs by their due times in a delay queue. All types of queue at a path share an index. */
+  readonly byTime: RowList
   /** The free jobs that were delayed or put back, by the time in their names. */
-  readonly retries: SortedList<JobName> = new SortedList(compareRetries)
-  /** The free jobs that have a due time in a delay queue, by that time. */
-  readonly timed: SortedList<JobName> = new SortedList((left, right) => compareDueTimes(left, right, true))
-  /** The free jobs without those that keep failing, and without retries that `advance` has not reached: nobody steps over those. */
-  readonly ready: SortedList<JobName> = new SortedList(compareJobs)
-  /** The jobs that keep failing, as far as `advance` has reached them. Two orders, because all types of queue at a path share an index. */
-  readonly repeatersByTime: SortedList<JobName> = new SortedList(compareRetries)
-  readonly repeatersByRank: SortedList<JobName> = new SortedList(compareRepeaters)
-  private readonly byName = new Map<string, JobName>()
-  private readonly byId = new EntryTable()
-  private readonly byKey = new EntryTable()
-  private readonly claims = new Set<string>()
-  /** The last of `retries` that `advance` has reached. It may be gone. */
-  private reached: JobName | undefined
+  readonly byRetryTime: RowList
+  /** All jobs, with the copies of one side by side. An id begins with its time, so this also tells the oldest job. */
+  readonly byId: RowList
+  private readonly byKey: RowList
+  private readonly lists: readonly RowList[]
+  private readonly rows: JobRows
+  private readonly hashSeed: number
+  /** While `load` reads and sorts, no list may change, and no row may move. */
+  private isLoading = false
+  /** The rows that have changed meanwhile, with their names: a deleted job has no node, but is still compared with others. */
+  private readonly unsettled = new Map<number, string>()
+
+  /** A server passes a secret seed, so that no client can make the hashes of many keys equal. */
+  constructor(nameOf: (node: number) => string, hashSeed = 0) {
+    this.hashSeed = hashSeed
+    this.rows = new JobRows((job) => this.unsettled.get(job.row) ?? nameOf(job.node))
+    this.free = new RowList(this.rows, RULES.free)
+    this.running = new RowList(this.rows, RULES.running)
+    this.inPlace = new RowList(this.rows, RULES.inPlace)
+    this.retries = new RowList(this.rows, RULES.retries)
+    this.byTime = new RowList(this.rows, RULES.byTime)
+    this.byRetryTime = new RowList(this.rows, RULES.byRetryTime)
+    this.byId = new RowList(this.rows, RULES.byId)
+    this.byKey = new RowList(this.rows, RULES.byKey)
+    this.lists = [this.free, this.running, this.inPlace, this.retries, this.byTime, this.byRetryTime, this.byId, this.byKey]
+  }
 
   get size(): number {
-    return this.free.size + this.running.size
+    return this.rows.size
   }
 
-  get(name: string): JobName | undefined {
-    return this.byName.get(name)
-  }
+  // --- lookups: equal hashes narrow the search, and the names decide ---------------------------
 
-  /** For one of kazoo's jobs, it also finds the names that retries have given it. */
-  withId(id: string): Iterable<JobName> {
-    return this.byId.all(lastingIdOf(id))
-  }
-
-  /** `key` is a `keyPrefix`. */
-  withKey(key: string): Iterable<JobName> {
-    return this.byKey.all(key)
-  }
-
-  lastWithKey(key: string): JobName | undefined {
-    return this.byKey.last(key)
-  }
-
-  isClaimed(name: string): boolean {
-    return this.claims.has(name)
-  }
-
-  /** Returns false for a known name, and for one that is no job's. */
-  add(name: string): boolean {
-    const entry = this.byName.has(name) ? null : parseJobName(name)
-    if (entry === null) return false
-    this.byName.set(name, entry)
-    this.enter(entry, 'add')
-    this.nameLength += name.length
-    return true
-  }
-
-  /** Returns whether the name was known. */
-  delete(name: string): boolean {
-    const entry = this.byName.get(name)
-    if (entry === undefined) return false
-    this.byName.delete(entry.name)
-    this.enter(entry, 'delete')
-    this.nameLength -= name.length
-    return true
-  }
-
-  /** Records that a claim exists or not, and returns whether that is new. Its job need not exist. */
-  setClaim(name: string, isClaimed: boolean): boolean {
-    if (name.length > JOB_NAME_LENGTH_MAX) return false
-    const { size } = this.claims
-    this.claims[isClaimed ? 'add' : 'delete'](name)
-    const entry = size === this.claims.size ? null : this.byName.get(name)
-    if (entry) {
-      this.sort(entry, !isClaimed, 'delete')
-      this.sort(entry, isClaimed, 'add')
+  /** By their places. For one of kazoo's jobs, it also finds the names that retries have given it. */
+  *withId(text: string): Generator<JobRow, undefined> {
+    const id = lastingIdOf(text)
+    const timeMs = timeOfId(id)
+    const hash = this.hashOf(id)
+    const distanceOf = (job: JobRow): number => job.idTimeMs - timeMs || job.idHash - hash
+    for (const job of this.byId.from((other) => distanceOf(other) >= 0)) {
+      if (distanceOf(job) !== 0) return
+      if (lastingIdOf(job.name) === id) yield job
     }
-    return entry !== null
   }
 
-  /** Replaces the jobs with those in a listing of their directory. */
-  setEntries(names: readonly string[]): void {
-    const listed = new Set(names)
-    for (const name of this.byName.keys()) if (!listed.has(name)) this.delete(name)
-    for (const name of names) this.add(name)
+  /** By their places. `key` is a `keyPrefix`. */
+  *withKey(key: string): Generator<JobRow, undefined> {
+    const hash = this.hashOf(key)
+    for (const job of this.byKey.from((other) => other.keyHash >= hash)) {
+      if (job.keyHash !== hash) return
+      if (keyPrefixOf(job.name) === key) yield job
+    }
   }
 
-  /** Replaces the claims with those in a listing of their directory. */
-  setClaims(names: readonly string[]): void {
-    const listed = new Set(names)
-    for (const name of this.claims) if (!listed.has(name)) this.setClaim(name, false)
-    for (const name of names) this.setClaim(name, true)
+  *withKeyReversed(key: string): Generator<JobRow, undefined> {
+    const hash = this.hashOf(key)
+    for (const job of this.byKey.before((other) => other.keyHash > hash)) {
+      if (job.keyHash !== hash) return
+      if (keyPrefixOf(job.name) === key) yield job
+    }
+  }
+
+  // --- changes: each ignores a node that is no job ---------------------------------------------
+
+  add(node: JobNode, isClaimed: boolean): void {
+    const job = this.read(node)
+    if (job !== undefined) this.change(job, isClaimed ? RowState.claimed : RowState.free)
+  }
+
+  /** The node must still have its name. */
+  delete(node: number): void {
+    const job = this.rows.ofNode(node)
+    if (job !== undefined) this.change(job, RowState.absent)
+  }
+
+  setClaim(node: number, isClaimed: boolean): void {
+    const job = this.rows.ofNode(node)
+    if (job !== undefined) this.change(job, isClaimed ? RowState.claimed : RowState.free)
+  }
+
+  renumber(node: number, successor: number): void {
+    const job = this.rows.ofNode(node)
+    if (job !== undefined) this.rows.setNode(job.row, successor)
   }
 
   /**
-   * Sorts up to `countMax` retries in or out by the clock of the index's owner. That only saves work: each choice checks the due times
-   * against its caller's clock, so no caller can change what another gets.
+   * Fills the empty index with free jobs. It sorts them, which is several times faster than adding each, and yields after about the work
+   * of `namesPerStep` names. Changes may be reported between the steps, but the index must not be read before the last.
    */
-  advance(nowMs: number, countMax: number): void {
-    for (let left = countMax; left > 0; left--) {
-      const last = this.reached
-      const isTooFar = last !== undefined && last.retryAtMs > nowMs
-      const entry = isTooFar ? last : this.unreached().next().value
-      if (entry === undefined || (!isTooFar && entry.retryAtMs > nowMs)) return
-      const current = this.get(entry.name)
-      if (current !== undefined && !this.isClaimed(entry.name)) this.sortReached(current, isTooFar ? 'delete' : 'add')
-      this.reached = isTooFar ? this.retries.lastBefore((other) => compareRetries(other, entry) >= 0) : entry
+  *load(nodes: Iterable<JobNode>, namesPerStep: number): Generator<undefined, void> {
+    assert(this.size === 0, 'only an empty index loads')
+    const pace = new Pace(namesPerStep * NAME_COST)
+    this.isLoading = true
+    for (const node of nodes) {
+      const job = this.read(node)
+      if (job !== undefined) {
+        job.state = RowState.free
+        job.listedAs = RowState.free
+      }
+      if (pace.spend(NAME_COST)) yield
+    }
+    const rows = yield* this.loadedRows(pace)
+    // Each list goes by the jobs' places in the end, so they are sorted only once.
+    yield* this.free.sort(rows, [(job) => job.sequence, (job) => job.rank], pace)
+    for (const list of this.lists) yield* list.fill(rows, RowState.free, pace)
+    this.isLoading = false
+    for (const row of this.unsettled.keys()) {
+      this.settle(this.rows.at(row))
+      if (pace.spend(NAME_COST)) yield
     }
   }
 
-  /** The retries that `advance` has not reached, by time. */
-  unreached(): Generator<JobName, undefined> {
-    return this.retries.from((entry) => !this.isReached(entry))
+  /** The rows that `load` has read, without those that were added meanwhile. */
+  private *loadedRows(pace: Pace): Generator<undefined, Uint32Array> {
+    const rows = new Uint32Array(this.size)
+    let count = 0
+    yield* pace.inRanges(rows.length, (start, end) => {
+      for (let row = start; row < end; row++) if (this.rows.at(row).listedAs === RowState.free) rows[count++] = row
+    })
+    return rows.subarray(0, count)
   }
 
-  private isReached(entry: JobName): boolean {
-    return this.reached !== undefined && compareRetries(entry, this.reached) <= 0
+  /** Gives a new job a row. */
+  private read({ node, name, ctimeMs }: JobNode): JobRow | undefined {
+    const job = this.rows.ofNode(node) === undefined ? parseJobName(name) : null
+    if (job === null) return undefined
+    const key = keyPrefixOf(name)
+    return this.rows.add(node, {
+      rank: job.rank,
+      sequence: job.sequence,
+      attempts: job.attempts,
+      retryAtMs: job.retryAtMs,
+      idTimeMs: job.idTimeMs,
+      isDelayedRetry: isDelayedRetry(job),
+      joinedMs: joinedMsOf(job, ctimeMs),
+      idHash: this.hashOf(job.lastingId),
+      keyHash: key === null ? 0 : this.hashOf(key),
+    })
   }
 
-  private enter(entry: JobName, change: 'add' | 'delete'): void {
-    const key = keyPrefixOf(entry.name)
-    this.byId[change](lastingIdOf(entry.name), entry)
-    if (key !== null) this.byKey[change](key, entry)
-    if (entry.idTimeMs > 0) this.byAge[change](entry)
-    this.sort(entry, this.claims.has(entry.name), change)
+  private change(job: JobRow, state: RowState): void {
+    job.state = state
+    if (!this.isLoading) return this.settle(job)
+    this.unsettled.set(job.row, job.name)
+    // The owner may give the node's number to another job.
+    if (state === RowState.absent) this.rows.setNode(job.row, 0)
   }
 
-  private sort(entry: JobName, isClaimed: boolean, change: 'add' | 'delete'): void {
-    if (isClaimed) return void this.running[change](entry)
-    this.free[change](entry)
-    if (isDelayed({ retryAtMs: dueMs(entry, true) })) this.timed[change](entry)
-    if (entry.retryAtMs > 0) this.retries[change](entry)
-    if (entry.retryAtMs === 0 || this.isReached(entry)) this.sortReached(entry, change)
+  /** Moves a job into the lists of its state. */
+  private settle(job: JobRow): void {
+    const { listedAs, state } = job
+    for (const list of this.lists) {
+      const wasHeld = listedAs !== RowState.absent && list.holds(job, listedAs)
+      const isHeld = state !== RowState.absent && list.holds(job, state)
+      if (wasHeld && !isHeld) list.delete(job)
+      if (isHeld && !wasHeld) list.add(job)
+    }
+    job.listedAs = state
+    this.unsettled.delete(job.row)
+    if (state === RowState.absent) this.removeRow(job.row)
   }
 
-  private sortReached(entry: JobName, change: 'add' | 'delete'): void {
-    if (!isRepeatedRetry(entry)) return void this.ready[change](entry)
-    this.repeatersByTime[change](entry)
-    this.repeatersByRank[change](entry)
+  /** The last row takes the place of one that is in no list. */
+  private removeRow(row: number): void {
+    const last = this.rows.at(this.size - 1)
+    if (last.row !== row && last.listedAs !== RowState.absent) {
+      for (const list of this.lists) if (list.holds(last, last.listedAs)) list.renumber(last, row)
+    }
+    if (this.unsettled.has(last.row)) {
+      this.unsettled.set(row, last.name)
+      this.unsettled.delete(last.row)
+    }
+    this.rows.remove(row)
+  }
+
+  /** Never 0. */
+  private hashOf(text: string): number {
+    let hash = this.hashSeed
+    for (let at = 0; at < text.length; at++) {
+      hash = Math.imul(hash ^ text.charCodeAt(at), 0x85eb_ca6b)
+      hash ^= hash >>> 15
+    }
+    return hash || 1
   }
 }
 
-/** Like `jobIdOf`, but a name without a UUID loses the prefix of its retries. */
-function lastingIdOf(name: string): string {
-  const id = jobIdOf(name)
-  return id.startsWith('retry-') ? id.replace(/^retry-\d+-\d+-/, '') : id
+/** The order of delayed retries. */
+export function compareRetries(left: JobRow, right: JobRow): number {
+  return left.rank - right.rank || compareDueTimes(left, right, false)
 }
 
-export function compareDueTimes(left: JobName, right: JobName, isRankTime: boolean): number {
-  return dueMs(left, isRankTime) - dueMs(right, isRankTime) || compareJobs(left, right)
-}
-
-export function compareRetries(left: JobName, right: JobName): number {
-  return compareDueTimes(left, right, false)
-}
-
-/** Jobs of one priority that keep failing go by their due times, so that they do not starve each other. */
-export function compareRepeaters(left: JobName, right: JobName): number {
-  return left.rank - right.rank || compareRetries(left, right)
+/**
+ * A job joins the queue when its delay ends, or else when it is put. The id's time outlasts a retry without a delay. But it lies in the
+ * future after `runNow` or with a fast producer, and delayed retries would then starve all other jobs.
+ */
+function joinedMsOf(job: JobName, ctimeMs: number): number {
+  if (isDelayed(job)) return job.retryAtMs
+  return job.idTimeMs === 0 ? ctimeMs : Math.min(job.idTimeMs, ctimeMs)
 }

@@ -1,8 +1,10 @@
 // Counts, pages and lookups. A member answers them from its index, so that a client need not list the queue.
 
-import { compareJobs, dueMs, isDelayed, type JobName, parseJobName } from '../layouts/queue.ts'
-import { compareDueTimes, type JobIndex } from './job-index.ts'
-import { merged } from './sorted-list.ts'
+import { compareDueTimes, compareJobs, dueMs, isDelayed, parseJobName } from '../layouts/queue.ts'
+import type { JobIndex } from './job-index.ts'
+import type { JobRow } from './job-rows.ts'
+import { DueSearch } from './row-list.ts'
+import { merged } from './sorting.ts'
 
 export type JobState = 'waiting' | 'delayed' | 'running'
 
@@ -64,59 +66,88 @@ export function answerQuery(index: JobIndex, query: JobQuery, scanMax: number, n
   return nameLength > nameLengthMax ? null : found
 }
 
-function find(index: JobIndex, query: JobQuery<'find'>): JobQueries['find']['answer'] {
-  const entriesOf = (text: string): Iterable<JobName> =>
-    query.by === 'last key' ? [index.lastWithKey(text) ?? []].flat() : index[query.by === 'id' ? 'withId' : 'withKey'](text)
-  const given = new Set<JobName>()
-  const nameOnce = (entry: JobName): string[] => (given.size < given.add(entry).size ? [entry.name] : [])
-  return query.texts.map((text) => Iterator.from(entriesOf(text)).take(COPIES_MAX).flatMap(nameOnce).toArray())
+function find(index: JobIndex, { by, texts }: JobQuery<'find'>): JobQueries['find']['answer'] {
+  const givenRows = new Set<number>()
+  return texts.map((text) => {
+    const jobs = by === 'id' ? index.withId(text) : by === 'key' ? index.withKey(text) : index.withKeyReversed(text).take(1)
+    const names: string[] = []
+    for (const job of jobs.take(COPIES_MAX)) {
+      if (!givenRows.has(job.row)) names.push(job.name)
+      givenRows.add(job.row)
+    }
+    return names
+  })
 }
 
-function count(index: JobIndex, { nowMs, isRankTime }: Clocked, scanMax: number): JobQueries['count']['answer'] {
-  const isDue = (entry: JobName): boolean => dueMs(entry, isRankTime) <= nowMs
-  const byTime = isRankTime ? index.timed : index.retries
-  const delayed = byTime.countFrom((entry) => !isDue(entry))
+function count(index: JobIndex, clock: Clocked, scanMax: number): JobQueries['count']['answer'] {
+  const { nowMs, isRankTime } = clock
+  const isDue = (job: JobRow): boolean => dueMs(job, isRankTime) <= nowMs
+  const byTime = isRankTime ? index.byTime : index.byRetryTime
+  const delayed = byTime.countFrom((job) => !isDue(job))
   // A name has either a sequence number or a due time, and the two cannot be compared. So name the oldest job of each kind.
-  let first: JobName | undefined
-  for (let entry = index.ready.first, left = scanMax; entry !== undefined && left > 0; left--) {
-    const { rank, retryAtMs, sequence } = entry
-    if (retryAtMs === 0 && isDue(entry) && (first === undefined || sequence >>> 0 < first.sequence >>> 0)) first = entry
-    const passed = entry
-    const isNext = (other: JobName): boolean => (retryAtMs === 0 ? other.rank > rank : compareJobs(other, passed) > 0)
-    entry = index.ready.from(isNext).next().value
-  }
-  const oldest = [first, index.retries.first, byTime.first, index.retries.from(isDelayed).next().value]
-  const names = new Set(oldest.flatMap((entry) => (entry !== undefined && isDue(entry) ? entry.name : [])))
-  const eldest = new Set([index.byAge.first, index.running.first, index.retries.first].flatMap((entry) => entry?.name ?? []))
+  const oldestJobs = [
+    firstPlainJob(index, clock, scanMax),
+    index.byRetryTime.first(),
+    byTime.first((job) => isDelayed({ retryAtMs: dueMs(job, isRankTime) })),
+    index.byRetryTime.first(isDelayed),
+  ]
+  const eldestJobs = [index.byId.first((job) => job.idTimeMs > 0), index.running.first(), index.byRetryTime.first()]
+  const oldest = new Set(oldestJobs.flatMap((job) => (job !== undefined && isDue(job) ? job.name : [])))
+  const eldest = new Set(eldestJobs.flatMap((job) => job?.name ?? []))
   return {
     waiting: index.free.size - delayed,
     running: index.running.size,
     delayed,
-    oldest: [...names],
-    eldest: [...eldest.difference(names)],
+    oldest: [...oldest],
+    eldest: [...eldest.difference(oldest)],
   }
+}
+
+/** Of the due jobs that were never delayed or put back, the one that was created first. Only the first of each rank can be that. */
+function firstPlainJob(index: JobIndex, { nowMs, isRankTime }: Clocked, scanMax: number): JobRow | undefined {
+  const firstAfter = (rank: number): JobRow | undefined =>
+    index.inPlace.due(new DueSearch(0), (job) => job.rank > rank).next().value
+  let first: JobRow | undefined
+  let job = firstAfter(-1)
+  for (let left = scanMax; left > 0; left--) {
+    if (job === undefined || dueMs(job, isRankTime) > nowMs) break
+    if (first === undefined || job.sequence < first.sequence) first = job
+    job = firstAfter(job.rank)
+  }
+  return first
 }
 
 function page(index: JobIndex, query: JobQuery<'page'>, scanMax: number, nameLengthMax: number): JobQueries['page']['answer'] {
   const { state, nowMs, isRankTime } = query
-  const after = parseJobName(query.after ?? '')
-  const isDue = (entry: JobName): boolean => dueMs(entry, isRankTime) <= nowMs
-  const isLater = (entry: JobName): boolean => after === null || compareJobs(entry, after) > 0
-  const entries =
-    state === 'delayed'
-      ? (isRankTime ? index.timed : index.retries).from(
-          (entry) => !isDue(entry) && (after === null || compareDueTimes(entry, after, isRankTime) > 0),
-        )
-      : state === 'all'
-        ? merged(index.free.from(isLater), index.running.from(isLater), (left, right) => compareJobs(left, right) < 0)
-        : (state === 'running' ? index.running : index.free).from(isLater)
   const names: string[] = []
-  let left = scanMax
-  let length = 0
-  for (const entry of entries) {
-    if (state !== 'waiting' || isDue(entry)) length += (names[names.length] = entry.name).length
-    else if (isRankTime && entry.rank > nowMs) break
-    if (names.length >= query.count || length >= nameLengthMax || --left === 0) return { names, next: entry.name, zxid: null }
+  let scanCount = 0
+  let nameLength = 0
+  for (const job of jobsAfterCursor(index, query)) {
+    scanCount += 1
+    if (state !== 'waiting' || dueMs(job, isRankTime) <= nowMs) {
+      names.push(job.name)
+      nameLength += job.name.length
+    } else if (isRankTime && job.rank > nowMs) break
+    const isFull = names.length >= query.count || nameLength >= nameLengthMax || scanCount === scanMax
+    if (isFull) return { names, next: job.name, zxid: null }
   }
   return { names, next: null, zxid: null }
+}
+
+/** Waiting jobs are listed by their places, retries too: the order of the choice has no cursor. Delayed ones are among them. */
+function jobsAfterCursor(index: JobIndex, query: JobQuery<'page'>): Iterable<JobRow> {
+  const { nowMs, isRankTime } = query
+  const after = parseJobName(query.after ?? '')
+  const isLater = (job: JobRow): boolean => after === null || compareJobs(job, after) > 0
+  const isDueLater = (job: JobRow): boolean => after === null || compareDueTimes(job, after, isRankTime) > 0
+  switch (query.state) {
+    case 'waiting':
+      return index.free.from(isLater)
+    case 'running':
+      return index.running.from(isLater)
+    case 'delayed':
+      return (isRankTime ? index.byTime : index.byRetryTime).from((job) => dueMs(job, isRankTime) > nowMs && isDueLater(job))
+    case 'all':
+      return merged(index.free.from(isLater), index.running.from(isLater), (left, right) => compareJobs(left, right) < 0)
+  }
 }

@@ -108,16 +108,14 @@ function parseObject(json: string): ReturnType<typeof JSON.parse> {
 }
 
 function areTerms(value: unknown): boolean {
-  const { count, nowMs, isRankTime, attemptsMax, skipped, demoted, yielding, deferred, accepted } = Object(value)
+  const { count, nowMs, isRankTime, attemptsMax, skipped, demoted, deferred, accepted } = Object(value)
   return (
     Number.isInteger(count) &&
     count <= BATCH_MAX &&
     typeof isRankTime === 'boolean' &&
     [nowMs, attemptsMax].every(Number.isFinite) &&
     [skipped, demoted].every((list) => isList(list, isText)) &&
-    [yielding === null ? [] : yielding, deferred, accepted === null ? [] : accepted].every((list) =>
-      isList(list, Number.isFinite),
-    )
+    [deferred, accepted === null ? [] : accepted].every((list) => isList(list, Number.isFinite))
   )
 }
 

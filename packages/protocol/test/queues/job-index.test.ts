@@ -1,26 +1,29 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { isRepeatedRetry } from '../../src/layouts/queue.ts'
-import { histories, IDS, KEYS, namesOf, QueueModel, sortedBy, times } from './queue-model.ts'
+import { seededDraws } from '../../../../tests/support/test-seed.ts'
+import { compareJobs, entryPrefix, type JobName, keyPrefix, keyPrefixOf, parseJobName } from '../../src/layouts/queue.ts'
+import { JobIndex, type JobNode } from '../../src/queues/job-index.ts'
+import { DueSearch } from '../../src/queues/row-list.ts'
+import { dueAtMs, EPOCH_MS, histories, IDS, idOf, joinsWhenDue, KEYS, namesOf, QueueModel, sortedBy } from './queue-model.ts'
 
 test('after each change, the index has every entry once, under its name, its id and its key', async () => {
   const property = fc.property(histories, ({ pool, changes }) => {
     const model = new QueueModel()
-    const { index } = model
+    const { index, listing } = model
     for (const change of changes) {
       model.apply(change)
       const all = namesOf(model.entries)
       expect({
-        sizes: [index.size, index.nameLength],
+        sizes: [index.size, listing.nameLength],
         lists: [index.free.from(), index.running.from()].map(namesOf),
-        known: pool.map((name) => [index.get(name)?.name, index.isClaimed(name)]),
+        known: pool.map((name) => [listing.has(name), listing.isClaimed(name)]),
         found: [...IDS.map((id) => index.withId(id)), ...KEYS.map((key) => index.withKey(key))].map((each) =>
           namesOf(each).sort(),
         ),
       }).toEqual({
-        sizes: [all.length, all.join('').length],
+        sizes: [all.length, [...model.names.keys()].join('').length],
         lists: [model.free, model.running].map(namesOf),
-        known: pool.map((name) => [model.names.has(name) ? name : undefined, model.claims.has(name)]),
+        known: pool.map((name) => [model.names.has(name), model.claims.has(name)]),
         found: [...IDS, ...KEYS].map((text) => all.filter((name) => name.includes(text)).sort()),
       })
     }
@@ -39,22 +42,137 @@ test("each name of one of kazoo's jobs finds the names that retries have given i
   await fc.assert(property)
 })
 
-test('wherever the clock has been, enough steps sort exactly the due retries in', async () => {
-  const property = fc.property(histories, times, fc.constantFrom(1, 3, 100), ({ pool, changes }, nowMs, countMax) => {
-    const { index, free } = new QueueModel(changes)
-    for (let count = 0; count <= pool.length; count++) index.advance(nowMs, countMax)
-    const byTime = sortedBy(free, ({ retryAtMs }) => retryAtMs)
-    const repeaters = byTime.filter((entry) => entry.retryAtMs <= nowMs && isRepeatedRetry(entry))
-    expect(
-      [index.ready.from(), index.repeatersByTime.from(), index.repeatersByRank.from(), index.unreached()].map(namesOf),
-    ).toEqual(
-      [
-        free.filter((entry) => entry.retryAtMs <= nowMs && !isRepeatedRetry(entry)),
-        repeaters,
-        sortedBy(repeaters, ({ rank }) => rank),
-        byTime.filter(({ retryAtMs }) => retryAtMs > nowMs),
-      ].map(namesOf),
+/** Stands for a server's tree, which renumbers nodes, and gives the number of a deleted node to the next one. */
+class Owner {
+  readonly index = new JobIndex((node) => this.nameOf(node))
+  private readonly draw = seededDraws()
+  private readonly names = new Map<number, string>()
+  private readonly nodes = new Map<string, number>()
+  private readonly claims = new Set<string>()
+  private readonly unread = new Set<string>()
+  private readonly unusedNodes: number[] = []
+  private readonly pool: readonly string[]
+
+  constructor(poolSize: number, sequenceOf: (count: number) => number) {
+    this.pool = Array.from({ length: poolSize }, (_, count) => this.drawName(count, sequenceOf(count)))
+  }
+
+  /** Creates every second job of the pool, and gives them as a walk would that skips deleted nodes. */
+  walk(): Iterable<JobNode> {
+    for (const name of this.pool.filter((_, count) => count % 2 === 0)) this.unread.add(this.create(name).name)
+    return this.unread.values().map((name) => {
+      this.unread.delete(name)
+      return this.jobNodeOf(name)
+    })
+  }
+
+  /** `deleteShare` of the changes to existing jobs are deletes. */
+  change(deleteShare: number, adds = true): void {
+    // Few jobs get half of the changes, so that one is often deleted and created again.
+    const name = this.pool[this.below(this.draw() < 0.5 ? 10 : this.pool.length)] as string
+    const node = this.nodes.get(name)
+    if (node === undefined) {
+      if (adds) this.index.add(this.create(name), this.claims.has(name))
+    } else if (this.draw() < deleteShare) {
+      this.index.delete(node)
+      this.free(name, node)
+    } else if (this.draw() < 0.3) {
+      this.index.renumber(node, this.create(name).node)
+      this.names.delete(node)
+      this.unusedNodes.push(node)
+    } else if (!this.unread.has(name)) {
+      if (!this.claims.delete(name)) this.claims.add(name)
+      this.index.setClaim(node, this.claims.has(name))
+    }
+  }
+
+  check(): void {
+    const { index } = this
+    const all = [...this.nodes.keys()].map((name) => parseJobName(name) as JobName).sort(compareJobs)
+    const free = all.filter(({ name }) => !this.claims.has(name))
+    const byRetryTime = sortedBy(free, ({ retryAtMs }) => retryAtMs).filter(({ retryAtMs }) => retryAtMs > 0)
+    const lists = [
+      [index.inPlace, free.filter((job) => !joinsWhenDue(job)), false],
+      [index.retries, sortedBy(byRetryTime.filter(joinsWhenDue), ({ rank }) => rank), false],
+      [index.byTime, sortedBy(free, (job) => dueAtMs(job, true)), true],
+    ] as const
+    const expectJobs = (actual: Iterable<{ name: string }>, expected: readonly JobName[]): void =>
+      expect(namesOf(actual).join('\n')).toBe(namesOf(expected).join('\n'))
+    expect([index.size, index.byId.size, index.free.countFrom(() => true)]).toEqual([all.length, all.length, free.length])
+    expectJobs(index.free.from(), free)
+    expectJobs(
+      index.running.from(),
+      all.filter(({ name }) => this.claims.has(name)),
     )
-  })
-  await fc.assert(property, { numRuns: 300 })
+    expectJobs(index.byRetryTime.from(), byRetryTime)
+    for (const [list, jobs, isRankTime] of lists) {
+      expectJobs(list.from(), jobs)
+      const search = new DueSearch(EPOCH_MS + this.below(1_000))
+      search.leftOutAttempts = this.below(4)
+      const isWanted = ({ attempts }: Pick<JobName, 'attempts'>): boolean => attempts !== search.leftOutAttempts
+      const due = jobs.filter((job) => dueAtMs(job, isRankTime) <= search.nowMs)
+      expectJobs(list.due(search).filter(isWanted), due.filter(isWanted))
+    }
+    for (const job of all.slice(0, 20)) expectJobs(index.withId(job.lastingId), [job])
+    const key = keyPrefix(String(this.below(5)))
+    const keyed = all.filter(({ name }) => keyPrefixOf(name) === key)
+    expectJobs(index.withKey(key), keyed)
+    expectJobs(index.withKeyReversed(key), keyed.toReversed())
+  }
+
+  private drawName(count: number, sequence: number): string {
+    const retry = this.draw() < 0.4 ? '' : `retry-${this.below(3)}-${this.draw() < 0.2 ? 1 : EPOCH_MS + this.below(1_000)}-`
+    const key = this.draw() < 0.3 ? '' : keyPrefix(String(this.below(5)))
+    const rank = this.draw() < 0.7 ? this.below(2) : EPOCH_MS + this.below(1_000)
+    const id = idOf(EPOCH_MS + this.below(500), count.toString(16))
+    return `${retry}_c_${id}-${key}${entryPrefix(rank)}${String(sequence).padStart(10, '0')}`
+  }
+
+  private create(name: string): JobNode {
+    const node = this.unusedNodes.pop() ?? this.names.size + 1
+    this.names.set(node, name)
+    this.nodes.set(name, node)
+    return this.jobNodeOf(name)
+  }
+
+  private free(name: string, node: number): void {
+    this.nodes.delete(name)
+    this.unread.delete(name)
+    this.names.delete(node)
+    this.unusedNodes.push(node)
+  }
+
+  private jobNodeOf(name: string): JobNode {
+    return { node: this.nodes.get(name) as number, name, ctimeMs: EPOCH_MS }
+  }
+
+  private nameOf(node: number): string {
+    const name = this.names.get(node)
+    if (name === undefined) throw new Error(`the index reads the deleted node ${node}`)
+    return name
+  }
+
+  private below(end: number): number {
+    return Math.floor(this.draw() * end)
+  }
+}
+
+test.each([
+  { counter: 'counts', poolSize: 5_000, sequenceOf: (count: number) => count },
+  { counter: 'is used up', poolSize: 1_500, sequenceOf: () => 2 ** 31 - 1 },
+])('a long queue that changes while it loads, and then grows and drains, is right if its counter $counter', (each) => {
+  const owner = new Owner(each.poolSize, each.sequenceOf)
+  let stepCount = 0
+  for (const _ of owner.index.load(owner.walk(), 4)) {
+    owner.change(0.5)
+    stepCount += 1
+  }
+  expect(stepCount).toBeGreaterThan(each.poolSize / 8)
+  owner.check()
+  for (let count = 0; count < 2 * each.poolSize; count++) owner.change(0.1)
+  owner.check()
+  while (owner.index.size > 0) {
+    for (let count = 0; count < each.poolSize; count++) owner.change(0.8, false)
+    owner.check()
+  }
 })

@@ -1,9 +1,8 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { entryPrefix, isDelayed, type JobName } from '../../src/layouts/queue.ts'
-import { JobIndex } from '../../src/queues/job-index.ts'
+import { entryPrefix, isDelayed, type JobName, parseJobName } from '../../src/layouts/queue.ts'
 import { answerQuery, COPIES_MAX, type JobQueries, type JobState } from '../../src/queues/job-queries.ts'
-import { dueAtMs, histories, IDS, KEYS, namesOf, QueueModel, sortedBy, times } from './queue-model.ts'
+import { dueAtMs, histories, IDS, indexOf, KEYS, namesOf, QueueModel, sortedBy, times } from './queue-model.ts'
 
 const ALL = Number.POSITIVE_INFINITY
 const clocks = fc.record({ nowMs: times, isRankTime: fc.boolean() })
@@ -24,8 +23,8 @@ test("counts follow the caller's clock, and name the first waiting job with and 
     expect(counts).toEqual({ waiting: waiting.length, delayed: delayed.length, running: running.length })
     expect(answerQuery(model.index, { kind: 'size' }, ALL, ALL)).toBe(all.length)
     expect(namesOf(waiting)).toEqual(expect.arrayContaining([...oldest]))
-    const idTimes = (entries: readonly (JobName | undefined)[]) => entries.map((entry) => entry?.idTimeMs || ALL)
-    expect(Math.min(...idTimes([...oldest, ...eldest].map((name) => model.index.get(name))))).toBe(Math.min(...idTimes(all)))
+    const idTimes = (entries: readonly (JobName | null)[]) => entries.map((entry) => entry?.idTimeMs || ALL)
+    expect(Math.min(...idTimes([...oldest, ...eldest].map((name) => parseJobName(name))))).toBe(Math.min(...idTimes(all)))
     const [plain] = sortedBy(
       waiting.filter(({ retryAtMs }) => retryAtMs === 0),
       ({ sequence }) => sequence >>> 0,
@@ -59,7 +58,7 @@ test('pages of any size list each job of a state once and in order, although the
         expect(pageCount).toBeLessThanOrEqual(pool.length)
         expect(names.length).toBeLessThanOrEqual(Math.min(count, scanMax))
         expect(names.slice(0, -1).join('').length).toBeLessThan(nameLengthMax)
-        for (const name of names) if (listed.push(name) && deletes) model.apply({ kind: 'delete', name })
+        for (const name of names) if (listed.push(name) && deletes) model.apply({ kind: 'delete', name, atMs: 0 })
         after = next
       }
       expect(listed).toEqual(expected)
@@ -85,15 +84,21 @@ test('a lookup finds all copies with an id or a key, running or not', async () =
 })
 
 test('a lookup names a limited number of copies', () => {
-  const index = new JobIndex()
-  for (let count = 0; count < 100; count++) index.add(`_c_${IDS[0]}-${entryPrefix(0)}${String(count).padStart(10, '0')}`)
+  const nameOf = (count: number): string => `_c_${IDS[0]}-${entryPrefix(0)}${String(count).padStart(10, '0')}`
+  const index = indexOf(Array.from({ length: 100 }, (_, count) => nameOf(count)))
   expect(answerQuery(index, { kind: 'find', by: 'id', texts: IDS.slice(0, 1) }, ALL, ALL)).toMatchObject([{ length: COPIES_MAX }])
 })
 
 test.each(['key', 'last key'] as const)('a lookup by %s gives no name twice, however often it is asked for', (by) => {
-  const index = new JobIndex()
   const key = KEYS[0] as string
   const name = `${key}${entryPrefix(0)}0000000000`
-  index.add(name)
+  const index = indexOf([name])
   expect(answerQuery(index, { kind: 'find', by, texts: [key, key, key] }, ALL, ALL)).toEqual([[name], [], []])
+})
+
+test('a count names the job that has waited longest, behind more delayed ones than it may visit', () => {
+  const names = Array.from({ length: 1_000 }, (_, count) => `retry-0-9000000-entry-000-${String(count).padStart(10, '0')}`)
+  const plain = 'entry-000-0000001000'
+  const answer = answerQuery(indexOf([...names, plain]), { kind: 'count', nowMs: 5, isRankTime: false }, 10, ALL)
+  expect(answer).toMatchObject({ waiting: 1, delayed: 1_000, oldest: [plain] })
 })

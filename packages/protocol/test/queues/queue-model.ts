@@ -2,12 +2,17 @@
 
 import * as fc from 'fast-check'
 import { compareJobs, entryPrefix, type JobName, keyPrefix, parseJobName } from '../../src/layouts/queue.ts'
-import { JobIndex } from '../../src/queues/job-index.ts'
+import type { JobIndex } from '../../src/queues/job-index.ts'
+import { JobListing } from '../../src/queues/job-listing.ts'
 
-const EPOCH_MS = 1_800_000_000_000
-export const IDS: readonly string[] = ['a7', 'b4', 'c7', 'd7'].map(
-  ([digit = '', version]) => `${digit.repeat(8)}-0000-${version}000-8000-${digit.repeat(12)}`,
-)
+export const EPOCH_MS = 1_800_000_000_000
+/** The last but one has no time, and the last one's lies in the future. */
+export const IDS: readonly string[] = [
+  idOf(EPOCH_MS + 2, 'a'),
+  idOf(EPOCH_MS + 6, 'b'),
+  idOf(EPOCH_MS, 'c', 4),
+  idOf(2 * EPOCH_MS, 'd'),
+]
 export const KEYS: readonly string[] = ['one', 'a/b', 'key=one='].map(keyPrefix)
 
 /** Clocks and due times are close together, so that they often tie, and step back as often as forward. */
@@ -29,9 +34,8 @@ const names = fc
   .map(([retry, prefix, sequence]) => `${retry}${prefix}${String(sequence).padStart(10, '0')}`)
 
 export type Change =
-  | { readonly kind: 'add' | 'delete' | 'claim' | 'release'; readonly name: string }
-  | { readonly kind: 'list entries' | 'list claims'; readonly names: readonly string[] }
-  | { readonly kind: 'advance'; readonly nowMs: number; readonly countMax: number }
+  | { readonly kind: 'add' | 'delete' | 'claim' | 'release'; readonly name: string; readonly atMs: number }
+  | { readonly kind: 'list entries' | 'list claims'; readonly names: readonly string[]; readonly atMs: number }
 
 export interface History {
   /** All names that the changes may use. */
@@ -43,20 +47,17 @@ export const histories: fc.Arbitrary<History> = fc
   .uniqueArray(names, { minLength: 1, maxLength: 24, size: 'max' })
   .chain((pool) => {
     const name = fc.constantFrom(...pool, 'no entry')
-    const single = fc.record({ kind: fc.constantFrom('add', 'add', 'add', 'delete', 'claim', 'release'), name })
-    const listing = fc.record({ kind: fc.constantFrom('list entries', 'list claims'), names: fc.subarray(pool) })
-    const advance = fc.record({ kind: fc.constant('advance'), nowMs: times, countMax: fc.constantFrom(1, 2, 100) })
-    const change = fc.oneof(
-      { arbitrary: single, weight: 20 },
-      { arbitrary: advance, weight: 5 },
-      { arbitrary: listing, weight: 1 },
-    )
+    const single = fc.record({ kind: fc.constantFrom('add', 'add', 'add', 'delete', 'claim', 'release'), name, atMs: times })
+    const listing = fc.record({ kind: fc.constantFrom('list entries', 'list claims'), names: fc.subarray(pool), atMs: times })
+    const change = fc.oneof({ arbitrary: single, weight: 20 }, { arbitrary: listing, weight: 1 })
     return fc.record({ pool: fc.constant(pool), changes: fc.array<Change>(change, { maxLength: 80, size: 'max' }) })
   })
 
 export class QueueModel {
-  readonly index: JobIndex = new JobIndex()
-  names: Set<string> = new Set()
+  readonly listing: JobListing = new JobListing()
+  readonly index: JobIndex = this.listing.index
+  /** The ctime of each name. */
+  names: Map<string, number> = new Map()
   claims: Set<string> = new Set()
 
   constructor(changes: readonly Change[] = []) {
@@ -65,7 +66,7 @@ export class QueueModel {
 
   /** In the queue's order. */
   get entries(): JobName[] {
-    return [...this.names].flatMap((name) => parseJobName(name) ?? []).sort(compareJobs)
+    return [...this.names.keys()].flatMap((name) => parseJobName(name) ?? []).sort(compareJobs)
   }
 
   get free(): JobName[] {
@@ -78,26 +79,43 @@ export class QueueModel {
 
   /** Changes both the model and the index. */
   apply(change: Change): void {
-    const { index } = this
+    const { listing } = this
     switch (change.kind) {
       case 'add':
+        this.names.getOrInsert(change.name, change.atMs)
+        return listing.add(change.name, change.atMs)
       case 'delete':
-        this.names[change.kind](change.name)
-        return void index[change.kind](change.name)
+        this.names.delete(change.name)
+        return listing.delete(change.name)
       case 'claim':
       case 'release':
         this.claims[change.kind === 'claim' ? 'add' : 'delete'](change.name)
-        return void index.setClaim(change.name, change.kind === 'claim')
+        return listing.setClaim(change.name, change.kind === 'claim')
       case 'list entries':
-        this.names = new Set(change.names)
-        return index.setEntries(change.names)
+        this.names = new Map(change.names.map((name) => [name, this.names.get(name) ?? change.atMs]))
+        return listing.setEntries(change.names, () => change.atMs)
       case 'list claims':
         this.claims = new Set(change.names)
-        return index.setClaims(change.names)
-      case 'advance':
-        return index.advance(change.nowMs, change.countMax)
+        return listing.setClaims(change.names)
     }
   }
+}
+
+export function idOf(timeMs: number, digit: string, version = 7): string {
+  const time = timeMs.toString(16).padStart(12, '0')
+  return `${time.slice(0, 8)}-${time.slice(8)}-${version}000-8000-${digit.padStart(12, '0')}`
+}
+
+/** An index of these jobs, which were all created at `EPOCH_MS`. */
+export function indexOf(names: readonly string[]): JobIndex {
+  const listing = new JobListing()
+  listing.setEntries(names, () => EPOCH_MS)
+  return listing.index
+}
+
+/** A job with a real time in its name, unless the name also says that it has never run. */
+export function joinsWhenDue({ name, retryAtMs }: JobName): boolean {
+  return retryAtMs > 1_000 && !name.startsWith('retry-0-')
 }
 
 export function namesOf(entries: Iterable<{ readonly name: string }>): string[] {

@@ -97,13 +97,12 @@ export class QueueExtension {
     const any = query as queues.JobQuery
     const answer = await this.read<Queries[Kind]['answer']>(any, signal)
     if (answer !== null) return answer
-    const { index, claims } = queues.showsClaims(query.kind)
+    const { jobs, claims } = queues.showsClaims(query.kind)
       ? await readListing(this.#home, signal)
       : listingOf(await readBacklog(this.#home, signal), null)
-    index.setClaims(claims ?? [])
+    jobs.setClaims(claims ?? [])
     const all = Number.POSITIVE_INFINITY
-    index.advance(this.#zk.runtime.clock.nowMs(), all)
-    return queues.answerQuery(index, any.kind === 'page' ? { ...any, count: all } : any, all, all) as Queries[Kind]['answer']
+    return queues.answerQuery(jobs.index, any.kind === 'page' ? { ...any, count: all } : any, all, all) as Queries[Kind]['answer']
   }
 
   /** Backs off after the `count`th answer in a row that was not ready. */

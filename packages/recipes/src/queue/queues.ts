@@ -394,7 +394,7 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * **Guarantees.** `put` adds a job exactly once, also when its answer was lost and another client has taken and finished the
  * job since. Clients take each job at least once: it disappears only when its worker acknowledges it, and returns to its
  * old position if the worker releases it or loses its session first. At any moment at most one living session has it. Clients get
- * the jobs in the order in which the servers received them, except that jobs that keep failing take turns with the others (see
+ * the jobs in the order in which the servers received them, except that a retry with a delay joins the queue when it is due (see
  * `TakenEntry.retry`). That holds strictly for a single worker, and in a queue with limits. Otherwise a later job can start first.
  * Dead or frozen idle workers delay a job by at most 1.2 s and a few round trips. Writes that are attached to a job
  * (`TakenEntry.attachPut`) commit exactly once, with its acknowledgement.

@@ -42,7 +42,7 @@ test("a crashed consumer's claim counts as an attempt, and without attemptsMax t
   expect([await work(queue), await work(queue.failed)]).toEqual([['good:1'], ['crash:1']])
 })
 
-test('an entry that waits for its retry does not block others, and then returns to its position', async () => {
+test('an entry that waits for its retry does not block others, and joins the queue when it is due', async () => {
   await using world = await World.start()
   const zk = await world.client()
   let skippedMs = 0
@@ -58,10 +58,15 @@ test('an entry that waits for its retry does not block others, and then returns 
   expect([await work(queue), await queue.size()]).toEqual([['second:1'], 1])
   await queue.put('third', { priority: 1 })
   skippedMs = HOUR_MS + 1
+  await queue.put('reminder', { priority: 1, delayMs: 1_000 })
+  skippedMs += 2_000
+  const third = await queue.take()
+  expect(decodeText(third.data)).toBe('third')
   const again = await queue.take()
+  await third.release()
   expect([decodeText(again.data), again.attempt, again.fencingToken > entry.fencingToken]).toEqual(['first', 2, true])
   await again.retry({ delayMs: HOUR_MS })
-  expect([await work(queue), await work(queue.failed)]).toEqual([['third:1'], ['first:1']])
+  expect([await work(queue), await work(queue.failed)]).toEqual([['third:2', 'reminder:1'], ['first:1']])
 })
 
 test('a waiting consumer wakes for a retry that is due before the first entry', async () => {

@@ -266,10 +266,10 @@ export class Replica {
 
   /** The indexes of the current database's queues. */
   get queues(): QueueIndexes {
-    const { runtime, logger } = this.deps
+    const { runtime, logger, metrics } = this.deps
     if (this.queueIndexes?.database === this.database) return this.queueIndexes
     this.dropQueues()
-    return (this.queueIndexes = new QueueIndexes({ database: this.database, runtime, logger, memory: this.memory }))
+    return (this.queueIndexes = new QueueIndexes({ database: this.database, runtime, logger, metrics, memory: this.memory }))
   }
 
   private dropQueues(): void {

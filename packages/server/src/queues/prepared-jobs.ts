@@ -1,24 +1,35 @@
 // The changes of a queue that the leader has prepared, and that its index does not show yet.
 
-import type { MultiContext } from '@tskeeper/core'
+import { type MultiContext, NodeField } from '@tskeeper/core'
 import { type JobName, keyPrefixOf } from '@tskeeper/protocol/layouts'
-import { JobIndex, type QueueSettings } from '@tskeeper/protocol/queues'
+import { type JobIndex, JobListing, type QueueSettings } from '@tskeeper/protocol/queues'
 import { type MultiPart, Op } from '@tskeeper/protocol/server'
 import type { ServedQueue } from './served-queue.ts'
 
 /** What has been prepared for a queue, and may not be applied yet. */
 export class Prepared {
-  /** The zxid of each job's last change, and those of the jobs that will be free, or have a key. */
+  /** The zxid of each job's last change. */
   readonly names: Map<string, number> = new Map()
-  readonly index: JobIndex = new JobIndex()
+  /** Those of these jobs that will be free, or have a key. */
+  readonly index: JobIndex
   /** The last write of the admissions that a rewrite has made. The pending view has no data. */
   log: (NonNullable<QueueSettings['log']> & { readonly zxid: number }) | null = null
+  private readonly jobs: JobListing
   private seenZxid = 0
+
+  constructor(queue: ServedQueue) {
+    this.jobs = new JobListing(queue.hashSeed)
+    this.index = this.jobs.index
+  }
 
   catchUp(queue: ServedQueue, changes: MultiContext, appliedZxid: number): void {
     const { names } = this
     const changed = new Set<string>()
-    for (const [name, zxid] of names) if (zxid <= appliedZxid && names.delete(name)) this.update(name, false, false)
+    for (const [name, zxid] of names) {
+      if (zxid > appliedZxid) continue
+      names.delete(name)
+      this.forget(name)
+    }
     changes.view.visitChanges(Math.max(this.seenZxid, appliedZxid), (node, zxid) => {
       const directory = DIRECTORIES.find((each) => queue.tree.nodes.startsWith(node, queue.prefixes[each]))
       const name = directory === undefined ? '/' : queue.nameOf(directory, node)
@@ -28,16 +39,18 @@ export class Prepared {
     })
     for (const name of changed) {
       const isClaimed = queue.find(changes, 'claims', name) !== 0
-      const isNeeded = (!isClaimed || keyPrefixOf(name) !== null) && queue.find(changes, 'entries', name) !== 0
-      this.update(name, isNeeded, isNeeded && isClaimed)
+      const node = !isClaimed || keyPrefixOf(name) !== null ? queue.find(changes, 'entries', name) : 0
+      this.forget(name)
+      if (node === 0) continue
+      this.jobs.setClaim(name, isClaimed)
+      this.jobs.add(name, queue.tree.nodes.getNumber(node, NodeField.CTIME))
     }
     this.seenZxid = changes.zxid - 1
   }
 
-  private update(name: string, isKept: boolean, isClaimed: boolean): void {
-    if (!isKept) this.index.delete(name)
-    this.index.setClaim(name, isClaimed)
-    if (isKept) this.index.add(name)
+  private forget(name: string): void {
+    this.jobs.delete(name)
+    this.jobs.setClaim(name, false)
   }
 }
 
@@ -50,11 +63,11 @@ export function duplicatePuts(queue: ServedQueue, prepared: Prepared, parts: rea
   const addedKeys = new Set<string>()
   const duplicates: MultiPart[] = []
   // A job may put its own key in the transaction that finishes it.
-  const stays = ({ name }: JobName): boolean => !deletedNames.has(name)
+  const stays = ({ name }: Pick<JobName, 'name'>): boolean => !deletedNames.has(name)
   const isTaken = (key: string): boolean =>
     addedKeys.has(key) ||
-    Iterator.from(prepared.index.withKey(key)).some(stays) ||
-    Iterator.from(queue.index.withKey(key)).some((entry) => !prepared.names.has(entry.name) && stays(entry))
+    prepared.index.withKey(key).some(stays) ||
+    queue.index.withKey(key).some((job) => !prepared.names.has(job.name) && stays(job))
   for (const part of parts) {
     const path = part.request.path ?? ''
     if (!path.startsWith(prefix)) continue

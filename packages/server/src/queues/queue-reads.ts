@@ -6,7 +6,7 @@ import {
   answerQuery,
   BATCH_MAX,
   chooseJobs,
-  JobIndex,
+  JobListing,
   type JobQueries,
   type JobQuery,
   type Look,
@@ -23,7 +23,7 @@ import type { QueueIndexes } from './queue-indexes.ts'
 import { claimsPathOf, isEntriesPath, SCAN_MAX, type ServedQueue } from './served-queue.ts'
 
 const NO_STAT = new Uint8Array(NodeField.STAT_BYTES)
-const NO_JOBS = new JobIndex()
+const NO_JOBS = new JobListing().index
 const NO_OUTLOOK: Outlook = {
   jobs: [],
   deferred: [],
@@ -127,10 +127,10 @@ function look(
   connection: ClientConnection,
   read: Look,
 ): Omit<Outlook, 'held' | 'hasClaimsDirectory'> {
-  const line = queues.lineOf(queue, read.terms.isRankTime, connection)
-  const room = line.room()
+  const waitQueue = queues.waitQueueOf(queue, read.terms.isRankTime, connection)
+  const room = waitQueue.room()
   const { jobs, deferred, nextMs } = chooseJobs(queue.known(queue), room, { ...read.terms, accepted: null })
-  line.noteLook(connection, read.waits && jobs.length + deferred.length === 0 ? read.terms : null, room, nextMs)
+  waitQueue.noteLook(connection, read.waits && jobs.length + deferred.length === 0 ? read.terms : null, room, nextMs)
   const hasInvalidLimits = queue.find(queue, 'queue', LIMITS_NODE) !== 0 && queue.settings(queue, 0).limits === null
   return { jobs, deferred, size: queue.index.size, isMissing: false, hasInvalidLimits }
 }

@@ -94,7 +94,7 @@ export class QueueRewriter {
     for (const part of parts) if (isMarker(part) && part.request.path === path) replacements.set(part, [ending])
     if (claim !== undefined) replacements.set(claim, [])
     if (queue === null || typeof queue === 'string') return
-    const prepared = this.prepared.getOrInsertComputed(queue, () => new Prepared())
+    const prepared = this.prepared.getOrInsertComputed(queue, () => new Prepared(queue))
     prepared.catchUp(queue, changes, this.queues.database.lastZxid)
     if (claim?.op !== Op.create) {
       for (const put of duplicatePuts(queue, prepared, parts)) replacements.set(put, [checkOf(path, -1)])

@@ -1,6 +1,6 @@
 // One queue that this member's clients use, or for which it prepares writes. Its index follows the applied tree exactly.
 
-import { type ByteArea, byteAreaOf, type DataTree, NodeField, type Steps, TreeWalk } from '@tskeeper/core'
+import { type ByteArea, byteAreaOf, type DataTree, NodeField, TreeWalk } from '@tskeeper/core'
 import {
   ADMISSIONS_NODE,
   CLAIMS_DIRECTORY,
@@ -12,13 +12,13 @@ import {
   parsePauseDuration,
   TIMED_PAUSE_NODE,
 } from '@tskeeper/protocol/layouts'
-import { JobIndex, type KnownQueue, type QueueSettings } from '@tskeeper/protocol/queues'
+import { JobIndex, type JobNode, type KnownQueue, type QueueSettings } from '@tskeeper/protocol/queues'
 import { ByteWriter, utf8Bytes, utf8Read, validatePath } from '@tskeeper/protocol/server'
 
-/** The most jobs that a request visits in one list of the index. */
+/** The most jobs of the index that a request looks at. */
 export const SCAN_MAX = 4096
 /** Indexing a name takes about as long as visiting this many nodes. */
-const NAME_COST = 32
+const NAME_COST = 16
 /** Limits are short. A longer node is invalid, and not worth parsing for each claim. */
 const SETTING_BYTES_MAX = 4096
 
@@ -32,13 +32,13 @@ export type Directory = 'queue' | 'entries' | 'claims'
 const scratch = new ByteWriter(256)
 
 export class ServedQueue implements NodeFinder {
-  readonly index: JobIndex = new JobIndex()
+  readonly index: JobIndex
+  /** Clients cannot know it, because it comes from the tree's own seed. */
+  readonly hashSeed: number
   readonly tree: DataTree
   readonly paths: Readonly<Record<Directory, string>>
   /** Each path with a final slash. */
   readonly prefixes: Readonly<Record<Directory, ByteArea>>
-  /** False until the index is whole. A missing name would strand a job, or double a key. */
-  isReady = false
 
   /** `entries` is the path of the directory of jobs. */
   constructor(tree: DataTree, entries: string) {
@@ -48,27 +48,60 @@ export class ServedQueue implements NodeFinder {
     this.tree = tree
     this.paths = { queue, entries, claims }
     this.prefixes = { queue: prefixOf(queue), entries: prefixOf(entries), claims: prefixOf(claims) }
+    this.hashSeed = tree.hashOf(this.prefixes.entries.view, 0, this.prefixes.entries.bytes.length)
+    this.index = new JobIndex((node) => this.nameOf('entries', node), this.hashSeed)
   }
 
-  /** How many names one step of `build` takes. */
-  get namesPerStep(): number {
-    return Math.ceil(this.tree.sliceNodes / NAME_COST)
-  }
-
-  /** Walks both directories, and passes each child to `add`. Children that come or go meanwhile are the caller's to report. */
-  *build(add: (directory: Directory, node: number) => boolean): Steps {
+  /** Fills the index from the tree. The caller reports each child that comes, goes or is renumbered, also between the steps. */
+  *build(): Generator<undefined, void> {
+    const namesPerStep = Math.ceil(this.tree.sliceNodes / NAME_COST)
+    const jobs = this.childrenOf('entries').map((node) => this.jobNodeOf(node))
+    yield* this.index.load(jobs, namesPerStep)
     let count = 0
-    for (const directory of ['claims', 'entries'] as const) {
-      const top = this.tree.findPath(this.paths[directory])
-      if (top === 0) continue
-      const walk = new TreeWalk(this.tree, top)
-      for (walk.advance(); walk.next !== 0 && add(directory, walk.next);) {
+    for (const claim of this.childrenOf('claims')) {
+      this.setClaim(claim, true)
+      count += 1
+      if (count % namesPerStep === 0) yield
+    }
+  }
+
+  childAdded(directory: Directory, node: number): void {
+    if (directory === 'claims') this.setClaim(node, true)
+    if (directory !== 'entries') return
+    const job = this.jobNodeOf(node)
+    // A claim can be older than its job's node.
+    this.index.add(job, this.find(this, 'claims', job.name) !== 0)
+  }
+
+  childRemoved(directory: Directory, node: number): void {
+    if (directory === 'claims') this.setClaim(node, false)
+    if (directory === 'entries') this.index.delete(node)
+  }
+
+  private setClaim(claim: number, isClaimed: boolean): void {
+    const job = this.find(this, 'entries', this.nameOf('claims', claim))
+    if (job !== 0) this.index.setClaim(job, isClaimed)
+  }
+
+  private jobNodeOf(node: number): JobNode {
+    return { node, name: this.nameOf('entries', node), ctimeMs: this.tree.nodes.getNumber(node, NodeField.CTIME) }
+  }
+
+  /** The tree may change before the next child is asked for. Children that are added meanwhile are left out. */
+  private *childrenOf(directory: Directory): Generator<number, undefined> {
+    const top = this.tree.findPath(this.paths[directory])
+    if (top === 0) return
+    const walk = new TreeWalk(this.tree, top)
+    try {
+      walk.advance()
+      while (walk.next !== 0) {
+        const child = walk.next
         walk.skipSubtree()
-        if (++count % this.namesPerStep === 0) yield
+        yield child
       }
+    } finally {
       walk.close()
     }
-    this.isReady = true
   }
 
   findNode(path: DataView, start: number, length: number): number {

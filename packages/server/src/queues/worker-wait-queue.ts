@@ -6,7 +6,7 @@
 import { type ByteArea, byteAreaOf, type Database, WATCH_STANDARD } from '@tskeeper/core'
 import type { TimerHandle } from '@tskeeper/protocol/basics'
 import { dueMs } from '@tskeeper/protocol/layouts'
-import { chooseJobs, type Room, roomOf, type WorkerTerms, waitQueuePathOf } from '@tskeeper/protocol/queues'
+import { DueSearch, dueJobs, type Room, roomOf, type WorkerTerms, waitQueuePathOf } from '@tskeeper/protocol/queues'
 import { EventType, utf8Bytes } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { EventLoop } from '../runtime/scheduler.ts'
@@ -18,7 +18,8 @@ const WAVES = [4, 16, 64]
 const COUNTED_MAX = 256
 /** Clocks may be set, so they are read again after this time. */
 const SLEEP_MS_MAX = 60_000
-const ANY_JOB = { skipped: [], demoted: [], yielding: [], attemptsMax: 0, deferred: [], accepted: null }
+
+type Watches = Database['watches']
 
 interface Waiter {
   readonly count: number
@@ -31,13 +32,13 @@ interface Waiter {
 export class WorkerWaitQueue {
   private readonly queue: ServedQueue
   private readonly isRankTime: boolean
-  private readonly watches: Database['watches']
+  private readonly watches: Watches
   private readonly runtime: EventLoop
   private readonly path: ByteArea
   private readonly waiters = new Map<ClientConnection, Waiter>()
   /** The jobs that woken workers are expected to claim. */
   private readonly promised = new Map<ClientConnection, number>()
-  /** For each connection that has used this line, the set of its lines. */
+  /** For each connection that has used this wait queue, the set of its wait queues. */
   private readonly users = new Map<ClientConnection, Set<WorkerWaitQueue>>()
   private changeCount = 0
   private waveCount = 0
@@ -47,7 +48,7 @@ export class WorkerWaitQueue {
   /** The time of the last write of the admissions or of a timed pause, and when this member first saw it. */
   private written = { mtimeMs: 0, seenMs: 0 }
 
-  constructor(queue: ServedQueue, isRankTime: boolean, watches: Database['watches'], runtime: EventLoop) {
+  constructor(queue: ServedQueue, isRankTime: boolean, watches: Watches, runtime: EventLoop) {
     this.queue = queue
     this.isRankTime = isRankTime
     this.watches = watches
@@ -89,8 +90,8 @@ export class WorkerWaitQueue {
     this.checkSoon()
   }
 
-  noteUser(connection: ClientConnection, lines: Set<WorkerWaitQueue>): void {
-    this.users.set(connection, lines.add(this))
+  noteUser(connection: ClientConnection, waitQueues: Set<WorkerWaitQueue>): void {
+    this.users.set(connection, waitQueues.add(this))
   }
 
   /** The connection has closed. */
@@ -104,15 +105,14 @@ export class WorkerWaitQueue {
     return this.waiters.keys().some((connection) => this.isWaiting(connection))
   }
 
-  /** The index is dropped, so all workers must look again. */
-  close(): void {
-    for (const lines of this.users.values()) lines.delete(this)
+  /** The index is dropped, so all workers must look again. They are woken after `delayMs`. */
+  close(delayMs: number): void {
+    for (const waitQueues of this.users.values()) waitQueues.delete(this)
     const connections = [...this.waiters.keys()]
     this.waiters.clear()
     this.wave?.cancel()
     this.alarm?.timer.cancel()
-    // The tree may be in the middle of a transaction.
-    if (connections.length > 0) this.runtime.timers.soon(() => connections.forEach((connection) => this.wake(connection)))
+    if (connections.length > 0) wakeLater(connections, this.path, this.watches, this.runtime, delayMs)
   }
 
   private isWaiting(connection: ClientConnection): boolean {
@@ -136,18 +136,18 @@ export class WorkerWaitQueue {
     const nowMs = clock.monotonicMs()
     const fastestMs = waiters.values().reduce((most, { offsetMs }) => Math.max(most, nowMs + offsetMs), 0)
     const room = this.room()
-    const terms = { ...ANY_JOB, count: waiters.size === 0 ? 0 : COUNTED_MAX, nowMs: fastestMs, isRankTime }
-    const { jobs, nextMs } = chooseJobs(queue.known(queue), room, terms)
-    const dueTimes = jobs.flatMap(({ name }) => queue.index.get(name) ?? []).map((entry) => dueMs(entry, isRankTime))
-    const firstDueMs = Math.min(...dueTimes)
-    let waitMs = this.waitMsOf(room, nextMs - fastestMs)
+    const search = new DueSearch(fastestMs)
+    const countedMax = waiters.size === 0 ? 0 : Math.min(room.count, COUNTED_MAX)
+    const jobs = dueJobs(queue, isRankTime, search).take(countedMax).toArray()
+    const firstDueMs = Math.min(...jobs.map((job) => dueMs(job, isRankTime)))
+    let waitMs = this.waitMsOf(room, search.nextMs - fastestMs)
     let wantedCount = this.promised.values().reduce((rest, count) => rest - count, jobs.length)
     let hasOthers = false
     for (const [connection, { count, offsetMs, changeCount }] of jobs.length === 0 ? [] : waiters) {
       if (firstDueMs > nowMs + offsetMs) waitMs = Math.min(waitMs, firstDueMs - nowMs - offsetMs)
       else if (changeCount === this.changeCount) continue
       else if ((hasOthers = wantedCount <= 0 && leastCount <= 0)) break
-      else if (waiters.delete(connection) && this.wake(connection)) {
+      else if (waiters.delete(connection) && wake(connection, this.path, this.watches)) {
         this.promised.set(connection, count)
         wantedCount -= count
         leastCount -= 1
@@ -187,13 +187,27 @@ export class WorkerWaitQueue {
     this.alarm?.timer.cancel()
     this.alarm = { atMs, timer: timers.after(delayMs, ring) }
   }
+}
 
-  /** Returns false if the client has removed its watch. */
-  private wake(connection: ClientConnection): boolean {
-    const { path, watches } = this
-    if (!watches.remove(connection, path, 0, path.bytes.length, 0, WATCH_STANDARD)) return false
-    watches.notifyNow(connection, EventType.nodeChildrenChanged, path, 0, path.bytes.length)
-    connection.flush()
-    return true
+/** Never at once, because the tree may be in the middle of a transaction. It is no method, so that the timer holds no index. */
+function wakeLater(
+  connections: ClientConnection[],
+  path: ByteArea,
+  watches: Watches,
+  { timers }: EventLoop,
+  delayMs: number,
+): void {
+  const wakeAll = (): void => {
+    for (const connection of connections) wake(connection, path, watches)
   }
+  if (delayMs === 0) timers.soon(wakeAll)
+  else timers.after(delayMs, wakeAll)
+}
+
+/** Returns false if the client has removed its watch. */
+function wake(connection: ClientConnection, path: ByteArea, watches: Watches): boolean {
+  if (!watches.remove(connection, path, 0, path.bytes.length, 0, WATCH_STANDARD)) return false
+  watches.notifyNow(connection, EventType.nodeChildrenChanged, path, 0, path.bytes.length)
+  connection.flush()
+  return true
 }

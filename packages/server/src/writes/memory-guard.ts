@@ -38,7 +38,7 @@ const MARGIN_BYTES = 4 * CREDIT_MAX
 const WATCH_BYTES_MIN = MIB
 /** The fraction of the JavaScript heap that ACLs and quotas may use. */
 const ACL_HEAP_SHARE_MAX = 1 / 3
-/** The fraction of the JavaScript heap that the indexes of queues may use. */
+/** The budget of the queues' indexes, as a fraction of the JavaScript heap's limit. Most of their memory lies outside the heap. */
 const INDEX_HEAP_SHARE_MAX = 1 / 4
 /** The maximum and minimum fractions of the memory limit for caching recent transactions. The minimum applies even if memory is full. */
 const WINDOW_SHARE_MAX = 0.1
@@ -128,18 +128,25 @@ export class MemoryGuard implements MemoryHeadroom, RequestMemory {
     return false
   }
 
-  /**
-   * Like `takeAcl`, for the index of a queue. Clients can do without one, and no quota counts it, so indexes leave as much free as they
-   * take.
-   */
+  /** Like `takeAcl`, for the index of a queue. */
   takeIndex(bytes: number, heldBytes: number): boolean {
     if (heldBytes + bytes > INDEX_HEAP_SHARE_MAX * this.heapLimitBytes) return false
     this.dataCredit -= bytes
     this.indexCredit -= bytes
     if (this.indexCredit >= 0 && !this.isFull) return true
-    if (this.isFull || this.measure(({ freeBytes }) => freeBytes - heldBytes, MARGIN_BYTES).bytes < MARGIN_BYTES) return false
+    if (!this.fitsIndexes(heldBytes + bytes)) return false
     this.indexCredit = CREDIT_MAX
     return true
+  }
+
+  /**
+   * Whether all indexes together may take this many bytes. Clients can do without one, and no quota counts it, so indexes leave as much
+   * free as they take.
+   */
+  fitsIndexes(bytes: number): boolean {
+    if (this.isFull || bytes > INDEX_HEAP_SHARE_MAX * this.heapLimitBytes) return false
+    if (this.deps.meter === undefined || this.deps.memoryLimitBytes < 0) return true
+    return this.measure(({ freeBytes }) => freeBytes - bytes, MARGIN_BYTES).bytes >= MARGIN_BYTES
   }
 
   private get heapLimitBytes(): number {

@@ -48,7 +48,7 @@ export const claimOf = (terms: Partial<WorkerTerms> = {}): MultiPart[] =>
   claimWith(JSON.stringify({ terms: termsOf(terms), text: 'mark' }))
 
 export function termsOf(terms: Partial<WorkerTerms> = {}): WorkerTerms {
-  const anyJob = { skipped: [], demoted: [], yielding: [], attemptsMax: 0, deferred: [], accepted: null }
+  const anyJob = { skipped: [], demoted: [], yielding: null, attemptsMax: 0, deferred: [], accepted: null }
   return { count: 1, nowMs: 0, isRankTime: false, ...anyJob, ...terms }
 }
 

@@ -1,7 +1,8 @@
 import type { JobQueries } from '@tskeeper/protocol/queues'
 import { ErrorCode, Op, Perm } from '@tskeeper/protocol/server'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { seededDraws } from '../../../../tests/support/test-seed.ts'
+import { ServedQueue } from '../../src/queues/served-queue.ts'
 import { DEFAULT_SCHEDULER_LIMITS } from '../../src/runtime/scheduler.ts'
 import { fakeMemoryMeter, MIB } from '../fake-memory.ts'
 import { existsRequest, readRequest, VirtualServer } from '../requests/virtual-server.ts'
@@ -24,6 +25,7 @@ import {
   QueueClient,
   queueRead,
   remove,
+  termsOf,
 } from './queue-client.ts'
 
 const SIZE = { kind: 'size' } as const
@@ -144,7 +146,7 @@ test.each(['jobs come and go', 'the directories are replaced'])(
   },
 )
 
-test('an unused index is dropped and built anew, but not while a worker waits', async () => {
+test('an unused index is dropped and built anew, also if a worker still waits, which is then woken', async () => {
   const server = await VirtualServer.start(LONG_SESSIONS)
   const indexCount = countIndexes()
   const client = fillQueue(server)
@@ -156,23 +158,107 @@ test('an unused index is dropped and built anew, but not while a worker waits', 
   client.write(put(nameOf(0)))
   expect([indexCount(), client.claim()]).toEqual([0, [nameOf(0)]])
   const worker = new QueueClient(server)
-  worker.look({ waits: true })
-  skipMinutes(server, 10)
+  for (let minute = 0; minute < 6; minute++) {
+    worker.look({ waits: true })
+    skipMinutes(server, 1)
+  }
   expect([indexCount(), worker.eventCount]).toEqual([1, 0])
-  worker.connection.cut()
   skipMinutes(server, 4)
-  expect(indexCount()).toBe(0)
+  expect([indexCount(), worker.eventCount]).toEqual([0, 1])
 })
 
-test.each(['while it is built', 'when the queue grows'])(
+/** The indexes of this server share 256 KiB: about 30 empty ones, or 2,000 jobs. */
+function startWithSmallBudget(): Promise<VirtualServer> {
+  return VirtualServer.start(LONG_SESSIONS, 0, undefined, { ...fakeMemoryMeter(() => 100 * MIB), heapLimitBytes: () => MIB })
+}
+
+/** Returns a function that tells how often a queue's index has been built from now on. */
+function countBuilds(): (entries: string) => number {
+  const building = vi.spyOn(ServedQueue.prototype, 'build')
+  onTestFinished(() => building.mockRestore())
+  return (entries) => (building.mock.contexts as ServedQueue[]).filter(({ paths }) => paths.entries === entries).length
+}
+
+function createQueue(client: QueueClient, path: string): string {
+  client.write(create(path), create(`${path}/entries`))
+  return `${path}/entries`
+}
+
+test('a dashboard that counts 5,000 empty queues gets its answers, and costs a long queue nothing', async () => {
+  const server = await startWithSmallBudget()
+  const buildsOf = countBuilds()
+  const client = fillQueue(server, namesUpTo(1_000))
+  client.read(SIZE)
+  const answers = Array.from({ length: 5_000 }, (_, count) => client.read(SIZE, createQueue(client, `/empty${count}`)))
+  expect([new Set(answers), client.claim(), buildsOf(ENTRIES)]).toEqual([new Set([0]), [nameOf(0)], 1])
+  expect(server.metric('queue_indexes_refused')).toBe(0)
+})
+
+test('the indexes of deleted queues give way although workers wait, and those are woken a second later', async () => {
+  const server = await startWithSmallBudget()
+  const client = fillQueue(server, namesUpTo(1_500))
+  const indexCount = countIndexes()
+  const guest = new QueueClient(server)
+  for (let count = 0; count < 100; count++) {
+    const entries = createQueue(guest, `/guest${count}`)
+    guest.read(lookOf({ waits: true }), entries)
+    guest.write(remove(entries), remove(`/guest${count}`))
+  }
+  client.read(SIZE)
+  expect([client.claim(), guest.eventCount]).toEqual([[nameOf(0)], 0])
+  server.advance(1_000)
+  expect(guest.eventCount).toBe(101 - indexCount())
+})
+
+test('an index gives way to a shorter one only when it has long been unused', async () => {
+  const server = await startWithSmallBudget()
+  const client = fillQueue(server, namesUpTo(1_950))
+  const short = [createQueue(client, '/first'), createQueue(client, '/second')]
+  const buildsOf = countBuilds()
+  client.read(SIZE)
+  expect([client.read(SIZE, short[0]), server.metric('queue_indexes_refused')]).toEqual(['refused', 1])
+  expect(server.logger.linesWith('no memory for the index of the queue /first')).toHaveLength(1)
+  server.advance(20_000)
+  expect(client.read(SIZE, short[1])).toBe(0)
+  client.read(SIZE)
+  expect(buildsOf(ENTRIES)).toBe(2)
+})
+
+test('a queue that cannot fit pushes out no other', async () => {
+  const client = fillQueue(await startWithSmallBudget(), namesUpTo(2_500))
+  const short = createQueue(client, '/short')
+  const buildsOf = countBuilds()
+  expect([client.read(SIZE, short), client.read(SIZE), client.read(SIZE, short)]).toEqual([0, 'refused', 0])
+  expect([buildsOf(short), buildsOf(ENTRIES)]).toEqual([1, 0])
+})
+
+test('each queue whose path is too long is counted, and one is logged', async () => {
+  const server = await VirtualServer.start({})
+  const client = fillQueue(server)
+  for (const letter of 'abc') expect(client.read(SIZE, createQueue(client, `/${letter.repeat(5_000)}`))).toBe('refused')
+  expect([server.metric('queue_indexes_refused'), server.logger.linesWith('gets no index').length]).toEqual([3, 1])
+})
+
+test('the index follows jobs whose nodes the tree renumbers', async () => {
+  const client = fillQueue(await VirtualServer.start({}), namesUpTo(3))
+  expect(client.claim({ count: 2 })).toEqual(namesUpTo(2))
+  client.write(
+    remove(`${CLAIMS}/${nameOf(0)}`),
+    remove(`${ENTRIES}/${nameOf(0)}`),
+    remove(`${CLAIMS}/${nameOf(1)}`),
+    put(nameOf(3)),
+  )
+  expect(client.look({ terms: termsOf({ count: 9 }) })).toEqual([1, 2, 3].map((sequence) => nameOf(sequence)))
+})
+
+test.each(['before it is built', 'when the queue grows'])(
   'an index that outgrows its memory %s is refused for a minute',
   async (when) => {
-    const meter = { ...fakeMemoryMeter(() => 100 * MIB), heapLimitBytes: () => MIB }
-    const server = await VirtualServer.start(LONG_SESSIONS, 0, undefined, meter)
+    const server = await startWithSmallBudget()
     const indexCount = countIndexes()
     const client = fillQueue(server)
     const worker = new QueueClient(server)
-    const names = namesUpTo(1_500)
+    const names = namesUpTo(2_100)
     client.write(create('/q/_tskeeper_paused'))
     if (when === 'when the queue grows') worker.look({ waits: true })
     for (const name of names) client.write(put(name))

@@ -99,10 +99,16 @@ const BAD_TERMS = [
   { skipped: Array(TERMS_LIST_MAX + 1).fill('a') },
   { skipped: ['a'.repeat(QUEUE_BYTES_MAX)] },
   { demoted: [1] },
-  { yielding: {} },
   { deferred: null },
   { accepted: ['1'] },
 ]
+
+test("the terms of 0.11.0's workers are accepted", async () => {
+  const client = fillQueue(await VirtualServer.start({}), namesUpTo(1))
+  const terms = { ...termsOf(), yielding: [0, 5] }
+  expect(answerOf(client.call(queueRead({ ...lookOf(), terms })))).toMatchObject({ jobs: [{ name: nameOf(0) }] })
+  expect(client.write(...claimWith(JSON.stringify({ terms, text: 'mark' })))).toEqual([`${CLAIMS}/${nameOf(0)}`])
+})
 
 test('a read or a claim that is malformed or too large is refused, and changes nothing', async () => {
   const client = fillQueue(await VirtualServer.start({}), namesUpTo(2))

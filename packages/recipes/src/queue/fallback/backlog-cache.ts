@@ -31,12 +31,12 @@ const UNUSED_MS = 120_000
 /** A `QueueView` removes its watch once its buffered events outnumber its jobs by this much, because listing again is then cheaper. */
 const EVENTS_SPARE = 1_000
 
-type JobIndex = queues.JobIndex
+type JobListing = queues.JobListing
 
 /** A queue's jobs and claims at one moment. */
 export interface QueueListing {
-  readonly index: JobIndex
-  /** The names of the claims, which the index gets only when it is used. Null if their directory is missing. */
+  readonly jobs: JobListing
+  /** The names of the claims, which `jobs` gets only when it is used. Null if their directory is missing. */
   readonly claims: readonly string[] | null
   /** By their terms. Many concurrent calls share a listing, and each would otherwise step over the jobs of all others. */
   readonly choices: Map<string, SharedChoice>
@@ -52,7 +52,9 @@ export interface SharedChoice extends queues.Choice {
 export class BacklogState {
   /** Null unless the queue is long. */
   view: QueueView | null = null
-  readonly jobs: SharedRead<JobIndex> = new SharedRead()
+  /** When the client first saw each job of its last listing, unless the view knows. That stands for the ctime, which no listing shows. */
+  seenMs: ReadonlyMap<string, number> = new Map()
+  readonly jobs: SharedRead<JobListing> = new SharedRead()
   readonly jobsAndClaims: SharedRead<QueueListing> = new SharedRead()
 
   get isUnused(): boolean {
@@ -95,10 +97,10 @@ class SharedRead<Result> {
 const WITHOUT_RETRY = { retry: retries.none }
 
 /** The jobs of a queue, at least as new as the call. They change with later calls, so use them before the next `await`. */
-export async function readBacklog(queue: ListedQueue, signal: AbortSignal | null): Promise<JobIndex> {
+export async function readBacklog(queue: ListedQueue, signal: AbortSignal | null): Promise<JobListing> {
   const { backlog } = queue.shared
   if (backlog.view !== null) return await unlessAborted(signal, backlog.view.read())
-  const list = async (): Promise<JobIndex> =>
+  const list = async (): Promise<JobListing> =>
     backlogOf(queue, (await childrenOrNull(queue.zk, queue.paths.entries, signal)) ?? [])
   return await backlog.jobs.run(signal, list, () => readBacklog(queue, null))
 }
@@ -107,14 +109,14 @@ export async function readBacklog(queue: ListedQueue, signal: AbortSignal | null
 export function readListing(queue: ListedQueue, signal: AbortSignal | null): Promise<QueueListing> {
   const list = async (): Promise<QueueListing> => {
     // Await both together. If both failed and were awaited in sequence, the second would be an unhandled rejection.
-    const [claims, index] = await Promise.all([childrenOrNull(queue.zk, queue.paths.claims, signal), readBacklog(queue, signal)])
-    return listingOf(index, claims)
+    const [claims, jobs] = await Promise.all([childrenOrNull(queue.zk, queue.paths.claims, signal), readBacklog(queue, signal)])
+    return listingOf(jobs, claims)
   }
   return queue.shared.backlog.jobsAndClaims.run(signal, list, () => readListing(queue, null))
 }
 
-export function listingOf(index: JobIndex, claims: readonly string[] | null): QueueListing {
-  return { index, claims, choices: new Map() }
+export function listingOf(jobs: JobListing, claims: readonly string[] | null): QueueListing {
+  return { jobs, claims, choices: new Map() }
 }
 
 function childrenOrNull(zk: ZooKeeper, directory: string, signal: AbortSignal | null): Promise<string[] | null> {
@@ -127,7 +129,7 @@ function childrenOrNull(zk: ZooKeeper, directory: string, signal: AbortSignal | 
 export async function watchBacklog(
   queue: ListedQueue,
   signal: AbortSignal,
-): Promise<{ readonly value: JobIndex; readonly changed: Promise<void>; readonly mayMissChanges: boolean } | null> {
+): Promise<{ readonly value: JobListing; readonly changed: Promise<void>; readonly mayMissChanges: boolean } | null> {
   const { view } = queue.shared.backlog
   if (view !== null) {
     const { changed } = view
@@ -159,14 +161,17 @@ export function warnIfQueueTooLong(zk: ZooKeeper, directory: string, size: numbe
 }
 
 /** Builds a backlog from the jobs' names. For a long queue, also creates a `QueueView` that later calls reuse. */
-function backlogOf(queue: ListedQueue, names: readonly string[]): JobIndex {
-  const index = new queues.JobIndex()
-  index.setEntries(names)
-  warnIfQueueTooLong(queue.zk, queue.paths.entries, index.size, index.nameLength)
+function backlogOf(queue: ListedQueue, names: readonly string[]): JobListing {
   const { backlog } = queue.shared
-  if (index.size >= WATCHED_QUEUE_SIZE_MIN && queue.client.support.hasPersistentWatches)
-    backlog.view ??= new QueueView(queue, index, () => (backlog.view = null))
-  return index
+  const nowMs = queue.zk.runtime.clock.nowMs()
+  const seenMsOf = (name: string): number => backlog.seenMs.get(name) ?? nowMs
+  const jobs = new queues.JobListing()
+  jobs.setEntries(names, seenMsOf)
+  warnIfQueueTooLong(queue.zk, queue.paths.entries, jobs.size, jobs.nameLength)
+  if (jobs.size >= WATCHED_QUEUE_SIZE_MIN && queue.client.support.hasPersistentWatches)
+    backlog.view ??= new QueueView(queue, jobs, () => (backlog.view = null))
+  backlog.seenMs = new Map(backlog.view === null ? names.map((name) => [name, seenMsOf(name)]) : [])
+  return jobs
 }
 
 /** A cache of a long queue's jobs, updated by a watch. Only `read` sets the watch, so a one-off call like `size` causes no events. */
@@ -174,7 +179,7 @@ class QueueView {
   readonly #zk: ZooKeeper
   readonly #support: ServerSupport
   readonly #directory: string
-  readonly #backlog: JobIndex
+  readonly #backlog: JobListing
   readonly #end = new AbortController()
   #watch: WatchHandle | null = null
   /** The directory's Stat when `#backlog` was last updated. Null if the directory is missing; undefined if later events may be lost. */
@@ -183,10 +188,10 @@ class QueueView {
   isUsed = true
   /** The update that is under way, and the one that later callers share. */
   #updating: Promise<unknown> | null = null
-  #next: Promise<JobIndex> | null = null
+  #next: Promise<JobListing> | null = null
   #changed: PromiseWithResolvers<void> | null = null
 
-  constructor({ zk, paths, client }: ListedQueue, backlog: JobIndex, onEnd: () => void) {
+  constructor({ zk, paths, client }: ListedQueue, backlog: JobListing, onEnd: () => void) {
     this.#zk = zk
     this.#support = client.support
     this.#directory = paths.entries
@@ -205,7 +210,7 @@ class QueueView {
   }
 
   /** Sends its request before it returns, unless an update is under way. */
-  read(): Promise<JobIndex> {
+  read(): Promise<JobListing> {
     this.isUsed = true
     if (this.#next !== null) return this.#next
     if (this.#updating !== null) {
@@ -257,7 +262,8 @@ class QueueView {
   }
 
   #load(names: readonly string[], stat: Stat | null): void {
-    this.#backlog.setEntries(names)
+    const nowMs = this.#zk.runtime.clock.nowMs()
+    this.#backlog.setEntries(names, () => nowMs)
     this.#takeEventsUntil(stat)
     if (this.#watch !== null) this.#stat = stat
   }
@@ -270,7 +276,11 @@ class QueueView {
     if (before === null || stat === null) return true
     const pzxid = events.length === 0 ? before.pzxid : (events.at(-1)?.zxid ?? stat.pzxid)
     if (stat.cversion !== ((before.cversion + events.length) | 0) || stat.pzxid !== pzxid) return false
-    for (const { type, path } of events) this.#backlog[type === 'created' ? 'add' : 'delete'](nodeNameOf(path))
+    const nowMs = this.#zk.runtime.clock.nowMs()
+    for (const { type, path } of events) {
+      if (type === 'created') this.#backlog.add(nodeNameOf(path), nowMs)
+      else this.#backlog.delete(nodeNameOf(path))
+    }
     this.#stat = stat
     return true
   }

@@ -107,11 +107,11 @@ export class ListingRoute {
       const reading = given ?? this.list(signal)
       given = null
       const listing = await reading
-      const { index, claims } = listing
+      const { jobs, claims } = listing
       const read = new Set<string>()
       for (;;) {
         const choice = chooseFromListing(this.#queue, listing, terms, ({ name }) => known.get(name) ?? 0)
-        for (const name of known.keys()) if (index.get(name) === undefined || index.isClaimed(name)) known.delete(name)
+        for (const name of known.keys()) if (!jobs.has(name) || jobs.isClaimed(name)) known.delete(name)
         if (choice.jobs.length > 0 && claims === null && read.size === 0) await directories.prepareClaims(signal)
         // A later call may see the directory before the call that creates it has its reply, and must not overtake that one.
         else if (directories.prepared !== null) await unlessAborted(signal, directories.prepared)

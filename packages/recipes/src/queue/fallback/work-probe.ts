@@ -18,15 +18,15 @@ export function chooseFromListing(
   terms: queues.WorkerTerms,
   interruptionsOf: queues.KnownQueue['interruptionsOf'] = () => 0,
 ): SharedChoice {
-  const { index, claims, choices } = listing
+  const { jobs, claims, choices } = listing
   const all = Number.POSITIVE_INFINITY
   const nowMs = queue.home.zk.runtime.clock.nowMs()
-  queue.terms.backlogSize = index.size
-  queue.terms.keepPassedOver((name) => index.get(name) !== undefined)
+  queue.terms.backlogSize = jobs.size
+  queue.terms.keepPassedOver((name) => jobs.has(name))
   const choose = (count: number): SharedChoice => {
-    index.setClaims(claims ?? [])
-    index.advance(nowMs, all)
-    const choice = queues.chooseJobs({ index, interruptionsOf, scanMax: all }, { count: all }, { ...terms, count, nowMs })
+    jobs.setClaims(claims ?? [])
+    const known = { index: jobs.index, interruptionsOf, scanMax: all }
+    const choice = queues.chooseJobs(known, { count: all }, { ...terms, count, nowMs })
     return { ...choice, triedCount: 0 }
   }
   // A choice with risks also depends on the interruptions that its caller knows.
@@ -103,7 +103,7 @@ export class JobProbe implements WorkProbe {
     this.#balances = balances
     // Cache the due time only if the listing agrees with the Stats' child counts: a job may have been claimed between the reads.
     this.#dueMs =
-      jobs.length === 0 && listing.index.size - (listing.claims?.length ?? 0) === unclaimedCount
+      jobs.length === 0 && listing.jobs.size - (listing.claims?.length ?? 0) === unclaimedCount
         ? Math.min(nextMs, terms.nextMs)
         : 0
     return jobs.length > 0 && !(await this.#isAtLimit())

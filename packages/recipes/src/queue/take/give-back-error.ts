@@ -26,7 +26,7 @@ const OPTIONS = rules.options<GiveBackOptions>({
 /**
  * A handler throws this error to give its job back unfinished, without using up an attempt.
  *
- * With `delayMs`, the job runs again after that time, as often as the handler asks. Meanwhile it takes turns with the other jobs.
+ * With `delayMs`, the job joins the end of the queue after that time, as often as the handler asks.
  *
  * ```ts
  * const hooks = new FifoQueue(zk, '/hooks', { attemptsMax: 5 })

@@ -103,7 +103,6 @@ export class TakenEntry implements AsyncDisposable {
   readonly #queue: SourceQueue
   readonly #name: layouts.JobName
   readonly #undoAttempt: JobAttempt['undo']
-  readonly #takenMs: number
   /** The calls that have tried to end the attempt. Each runs once, and at most one succeeds. */
   readonly #endings = new Map<EndReason, Promise<void>>()
 
@@ -145,7 +144,6 @@ export class TakenEntry implements AsyncDisposable {
     this.#undoAttempt = job.undo
     this.#queue = queue
     this.#claim = claim
-    this.#takenMs = this.#zk.runtime.clock.monotonicMs()
     TakenEntry.#addFields(this)
   }
 
@@ -249,9 +247,8 @@ export class TakenEntry implements AsyncDisposable {
    * Puts the job back, to be taken again after `delayMs`. Workers take the jobs behind it meanwhile. After the last attempt
    * that `attemptsMax` allows, it does the same as `fail`. It rejects as `acknowledge` does, and the job is never lost or doubled.
    *
-   * The job returns to its old position. But jobs that keep failing must not starve the others: if a second or later attempt is put
-   * back with a delay, this queue object prefers other jobs of the same priority for as long as that attempt took, and for at
-   * least one claim. Among themselves, such jobs run in the order in which they became due.
+   * With a delay, the job joins the queue anew when it is due: it runs after the jobs of its priority that were put before that time,
+   * and before later ones. So jobs that keep failing cannot starve the others. With a `delayMs` of 0, it keeps its old position.
    *
    * The delay depends on the workers' clocks. kazoo's `LockingQueue` ignores delays and `attemptsMax`.
    */
@@ -259,8 +256,6 @@ export class TakenEntry implements AsyncDisposable {
     const isLast = this.attempt >= this.#queue.attemptsMax
     const { clock } = this.#zk.runtime
     const retryAtMs = options.delayMs > 0 ? clock.nowMs() + options.delayMs : 0
-    if (layouts.isRepeatedRetry({ name: '', attempts: this.attempt, retryAtMs }))
-      this.#queue.terms.recordRepeat(this.#name, clock.monotonicMs() - this.#takenMs)
     await this.#end('retrying', options, isLast ? this.#deadLetter(options.reason) : this.#putBack(this.attempt, retryAtMs))
   }
 
@@ -286,10 +281,9 @@ export class TakenEntry implements AsyncDisposable {
     await this.#end('requeuing', options, { path: origin.job(name), mode: 'persistent' })
   }
 
-  /** @internal Like `retry`, but the attempt does not count. The job takes turns with others, because it may come back forever. */
+  /** @internal Like `retry`, but the attempt does not count. */
   postpone(delayMs: number): Promise<void> {
     const { clock } = this.#zk.runtime
-    this.#queue.terms.recordRepeat(this.#name, clock.monotonicMs() - this.#takenMs)
     const name = layouts.postponedName(this.#name, this.attempt - 1, clock.nowMs() + delayMs)
     return this.#end('retrying', undefined, { path: this.#queue.home.paths.job(name), mode: 'persistent' })
   }

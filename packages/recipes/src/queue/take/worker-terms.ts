@@ -1,16 +1,13 @@
 // What a worker has learned from its own jobs, and tells whoever chooses its next ones (see the protocol's `job-choice.ts`).
 //
-// Jobs that keep failing could take all of a worker's time. So after such a failure the other jobs go first, for as long as the
-// failed attempt has taken. And a job that could not be moved keeps its position, where it could use up a rate. So it is skipped for its
-// delay, and then waits as if it were at the queue's end.
+// A job that could not be moved keeps its position, where it could take all of the worker's time, or use up a rate. So it is skipped for
+// its delay, and then waits as if it were at the queue's end.
 
 import type { ZooKeeper } from '@tskeeper/client'
 import type { JobName } from '@tskeeper/protocol/layouts'
 import * as queues from '@tskeeper/protocol/queues'
 import type { CrashIsolation } from './crash-isolation.ts'
 
-/** The maximum number of priorities in `#turns`, because a program may give each job a different priority. */
-const TURNS_MAX = 1_000
 const NO_RISKS = { attemptsMax: 0, deferred: [] }
 
 /** A job that could not be moved. */
@@ -28,9 +25,6 @@ export class WorkerTerms {
   backlogSize = 0
   readonly #zk: ZooKeeper
   readonly #passedOver = new Map<string, PassedOver>()
-  /** For each priority, when repeatedly failing jobs stop yielding to other jobs: at the first claim of that priority after this time. */
-  readonly #turns = new Map<number, number>()
-  #hasClaimed = false
   /** The number of claims of jobs that were not passed over. */
   #claimCount = 0
 
@@ -57,19 +51,24 @@ export class WorkerTerms {
 
   /** The present terms for `count` jobs. */
   of(count: number, isolation: CrashIsolation | null, accepted: readonly number[] | null = null): queues.WorkerTerms {
-    const { clock, random } = this.#zk.runtime
-    const nowMs = clock.nowMs()
-    const skipped = [] as string[]
-    const demoted = [] as string[]
+    const nowMs = this.#zk.runtime.clock.nowMs()
+    const skipped: string[] = []
+    const demoted: string[] = []
     for (const [name, { untilMs, untilClaimCount }] of this.#passedOver) {
       if (untilMs > nowMs) skipped.push(name)
       else if (this.#claimCount < untilClaimCount) demoted.push(name)
       else this.#passedOver.delete(name)
     }
-    // Before the first claim, failing jobs yield at random, because a program may use a new queue object or process for each job.
-    const allYield = this.#hasClaimed ? this.#turns.size > queues.TERMS_LIST_MAX : random.next() < 0.5
-    const yielding = allYield ? null : [...this.#turns.keys()]
-    return { count, nowMs, isRankTime: this.isRankTime, skipped, demoted, yielding, ...(isolation?.terms ?? NO_RISKS), accepted }
+    return {
+      count,
+      nowMs,
+      isRankTime: this.isRankTime,
+      skipped,
+      demoted,
+      yielding: null,
+      ...(isolation?.terms ?? NO_RISKS),
+      accepted,
+    }
   }
 
   /** Forgets the jobs that are gone. */
@@ -77,28 +76,13 @@ export class WorkerTerms {
     for (const name of this.#passedOver.keys()) if (!exists(name)) this.#passedOver.delete(name)
   }
 
-  recordClaim(entry: JobName): void {
-    this.#hasClaimed = true
-    if (this.#passedOver.size === 0 || !this.#passedOver.has(entry.name)) this.#claimCount += 1
-    const untilMs = this.#turns.get(this.#priorityOf(entry))
-    if (untilMs !== undefined && untilMs <= this.#zk.runtime.clock.monotonicMs()) this.#turns.delete(this.#priorityOf(entry))
-  }
-
-  /** Records that a job has failed again, so that other jobs go first for a while. */
-  recordRepeat(entry: JobName, durationMs: number): void {
-    if (this.#turns.size >= TURNS_MAX) this.#turns.clear()
-    const priority = this.#priorityOf(entry)
-    const untilMs = this.#zk.runtime.clock.monotonicMs() + durationMs
-    this.#turns.set(priority, Math.max(this.#turns.get(priority) ?? 0, untilMs))
+  recordClaim({ name }: JobName): void {
+    if (!this.#passedOver.has(name)) this.#claimCount += 1
   }
 
   /** Skips a job for `delayMs`, and then lets as many other jobs go first as the queue has now. */
   skip(name: string, delayMs: number): void {
     const untilMs = this.#zk.runtime.clock.nowMs() + delayMs
     this.#passedOver.set(name, { untilMs, untilClaimCount: this.#claimCount + this.backlogSize })
-  }
-
-  #priorityOf({ rank }: JobName): number {
-    return this.isRankTime ? 0 : rank
   }
 }

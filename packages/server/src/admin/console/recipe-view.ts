@@ -3,7 +3,7 @@
 import { NodeField, nodesBelow, PointInTimeWalk } from '@tskeeper/core'
 import { hexText, NO_BYTES, type Timers } from '@tskeeper/protocol/basics'
 import { CLAIMS_DIRECTORY, ENTRIES_DIRECTORY } from '@tskeeper/protocol/layouts'
-import { answerQuery, JobIndex, type JobQueries, type JobQuery, showsClaims } from '@tskeeper/protocol/queues'
+import { answerQuery, type JobIndex, JobListing, type JobQueries, type JobQuery, showsClaims } from '@tskeeper/protocol/queues'
 import {
   displayTextOfNodeData,
   isQueuePartName,
@@ -48,7 +48,7 @@ const SLICE_NAMES = 1000
 const SLICE_JOBS = 100
 /** How often a request looks whether a queue's index has been built. */
 const BUILDING_POLL_MS = 20
-const NO_JOBS = new JobIndex()
+const NO_JOBS = new JobListing().index
 
 /** `list` asks for a page of a queue's jobs, in place of its oldest running and failed ones. */
 export async function describeRecipe(
@@ -229,13 +229,14 @@ class TreeSource implements QueueSource {
     const names = await this.list(childPath(queue, ENTRIES_DIRECTORY))
     if (claims === null || names === null) return null
     const claimed = new Set(claims)
-    const index = new JobIndex()
+    const jobs = new JobListing()
     for (const [at, name] of names.entries()) {
       if (at % SLICE_JOBS === SLICE_JOBS - 1) await this.pause()
-      index.add(name)
-      if (claimed.has(name)) index.setClaim(name, true)
+      jobs.setClaim(name, claimed.has(name))
+      // Only a choice needs the ctime.
+      jobs.add(name, 0)
     }
-    return index
+    return jobs.index
   }
 
   /** Like `find`, for a node whose children the request needs. */

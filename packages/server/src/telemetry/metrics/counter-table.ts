@@ -186,6 +186,12 @@ export const COUNTERS: readonly CounterDefinition[] = [
     'writes refused because `memory_used` was too near to `memory_limit`',
     (m) => m.prep.outOfMemory,
   ),
+  counter(
+    'queue_indexes_refused',
+    'every server',
+    "requests and growing queues that got no index, usually for lack of memory; the queue's clients then list it, which is slower",
+    (m) => m.requests.queueIndexesRefused,
+  ),
   counter('prep_processor_request_queued', 'every server', 'writes that entered the prepare stage', (m) => m.prep.requestsQueued),
   counter('sync_processor_request_queued', 'every server', 'writes that entered the log stage', (m) => m.log.requestsQueued),
   counter(

@@ -97,6 +97,7 @@ export class RequestMetrics {
   readonly readTraffic: NamespaceTraffic = new NamespaceTraffic()
   readonly writeTraffic: NamespaceTraffic = new NamespaceTraffic()
   readonly quotaExceeded: CounterSet = new CounterSet()
+  queueIndexesRefused: number = 0
   readonly oversizedLists: OversizedChildListTracker = new OversizedChildListTracker()
 }
 

@@ -21,7 +21,7 @@ const OWN_KEYS = [
   'failed_side_jobs',
   'disk_repairs_count',
   'writes_held_back',
-  ...['memory_used', 'memory_limit', 'memory_refused_writes'],
+  ...['memory_used', 'memory_limit', 'memory_refused_writes', 'queue_indexes_refused'],
   ...NEWER_KEYS,
 ]
 const OWN_LEADER_KEYS = [...OWN_KEYS, 'followers', 'zxid_counter']
