@@ -114,6 +114,7 @@ describe.each(ROUTES)('%s', (route) => {
     // The replies to simultaneous claims can pass each other on their way to different workers.
     const claimed = trial.starts.toSorted((left, right) => Number(left.token - right.token)).map(({ job }) => job)
     expect(claimed).toEqual([...Array(100).keys()])
+    if (route === 'fallback') expect(trial.overtakingsMax).toBe(0)
   })
 
   test('an urgent job overtakes a backlog that many workers share', async () => {
@@ -148,8 +149,8 @@ describe.each(ROUTES)('%s', (route) => {
     expect(jobs).toEqual(expect.arrayContaining([...Array(headCount).keys()]))
   })
 
-  test.each([1, 8, 120])('%i frozen idle workers delay a job by at most 1.2 s', async (frozenCount) => {
-    expect(await delayBehindFrozen(route, frozenCount)).toBeLessThanOrEqual(1_200)
+  test.each([1, 8, 120])('%i frozen idle workers delay a job by less than 1.2 s', async (frozenCount) => {
+    expect(await delayBehindFrozen(route, frozenCount)).toBeLessThan(1_200)
   })
 })
 
@@ -167,8 +168,8 @@ async function delayBehindFrozen(route: Route, frozenCount: number, serverCount 
   return await trial.untilStarted(0)
 }
 
-test('500 frozen idle workers of three members delay a job by at most 1.2 s', async () => {
-  expect(await delayBehindFrozen('leader', 500, 3)).toBeLessThanOrEqual(1_200)
+test('500 frozen idle workers of three members delay a job by less than 1.2 s', async () => {
+  expect(await delayBehindFrozen('leader', 500, 3)).toBeLessThan(1_200)
 })
 
 test('the frozen workers reveal a planted bug: the line never widens its waves', async () => {
