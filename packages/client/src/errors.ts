@@ -195,7 +195,7 @@ export function errorFromWire(
   const code = errorCodeOf(wireCode)
   const meaning = errorEntry(wireCode)?.meaning ?? `the server answered with the unknown code ${wireCode}`
   const subject = path === null ? operation : `${operation} ${path}`
-  const advice = code === 'NO_AUTH' ? neededPermission(kind, path) : adviceFor(code, operation, path)
+  const advice = code === 'NO_AUTH' ? neededPermission(kind, path) : adviceFor(code, kind, path, kind === operation)
   const message = `${subject}: ${meaning}${advice === null ? '' : `; ${advice}`} (${code})`
   return withoutFrames(() => new ZooKeeperError(code === 'OK' ? 'UNKNOWN_ERROR' : code, message, { wireCode, path }))
 }
@@ -232,9 +232,10 @@ function neededPermission(operation: string, path: string | null): string | null
 }
 
 /** Returns a hint for errors whose cause is not obvious from the code, or null. */
-function adviceFor(code: ErrorCode | 'OK', operation: string, path: string | null): string | null {
+function adviceFor(code: ErrorCode | 'OK', operation: string, path: string | null, isPlainCall: boolean): string | null {
   if (code === 'NO_NODE' && operation === 'create' && path !== null) {
-    return `its parent ${parentPath(path)} is missing, and the option withParents creates it`
+    // A part of a transaction has no such option.
+    return `its parent ${parentPath(path)} is missing${isPlainCall ? ', and the option withParents creates it' : ''}`
   }
   if (code !== 'UNIMPLEMENTED') return null
   const release = RELEASES[operation]
