@@ -273,7 +273,7 @@ export class QuotaTable {
   }
 
   /** The deepest path at or above `path` that has a quota. The search goes top-down and stops where the trie ends. */
-  private deepestPrefix(path: string): string | null {
+  deepestPrefix(path: string): string | null {
     let trieNode: QuotaTrieNode | undefined = this.top
     let found = 0
     for (let start = 1; start < path.length;) {

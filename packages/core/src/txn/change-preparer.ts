@@ -64,6 +64,7 @@ import {
 import { PATH_BYTES_MAX } from '../nodes/node-table.ts'
 import { isValidQuotaWrite, type QuotaViolation, quotaHeapBytes, quotaTargetPathOf } from '../tree/quota-table.ts'
 import { CONFIG_PATH, isBelowZookeeperNode, isMemberReplacementPath, isUndeletablePath } from '../tree/reserved-paths.ts'
+import { JobRoom, type WriteKind } from './job-room.ts'
 import { PendingTreeView } from './pending-view.ts'
 
 export interface PreparerOptions {
@@ -98,6 +99,8 @@ export interface MemoryHeadroom {
   take(bytes: number): boolean
   /** Whether the small memory reserve can supply `bytes` that `take` has refused. */
   takeAllowance?(bytes: number): boolean
+  /** Like `takeAllowance`, for a job's end. It has freed as much, but perhaps in blocks of another size. */
+  takeForJobEnd?(bytes: number): boolean
   /** Like `take`, for a new ACL or quota. Both are on the JavaScript heap, where the existing ones use `heldBytes`. */
   takeAcl(bytes: number, heldBytes: number): boolean
 }
@@ -131,6 +134,7 @@ export class ChangePreparer {
   private readonly options: PreparerOptions
   /** The paths of `acl.inherit`, or null if there are none. */
   private readonly inheriting: AclInheritancePaths | null
+  private readonly jobRoom: JobRoom
 
   // The following fields describe the request that is being prepared.
   requester: Requester = SERVER_REQUESTER
@@ -155,6 +159,7 @@ export class ChangePreparer {
     this.options = options
     this.inheriting = options.inheritingPaths?.length ? new AclInheritancePaths(options.inheritingPaths) : null
     this.view = new PendingTreeView(database.tree)
+    this.jobRoom = new JobRoom(database, this.view)
   }
 
   /** Begins a transaction at `out.position`. */
@@ -166,6 +171,7 @@ export class ChangePreparer {
     this.tooLongBytes = 0
     this.hints.clear()
     this.view.begin()
+    this.jobRoom.begin(zxid)
   }
 
   /**
@@ -232,11 +238,14 @@ export class ChangePreparer {
     const size = dataLength < 0 ? 0 : dataLength
     const asked = this.requestedCounter(parent, path.bytes, start + length, length - 1 - tree.parentLength)
     if (isMalformedQuota(path.bytes, start, length, input.bytes, dataStart, size)) return ErrorCode.BAD_ARGUMENTS
-    if (!this.isWithinQuota(path.bytes, start, length, size, 1)) return ErrorCode.QUOTA_EXCEEDED
-    const mayBeCompact = !isEphemeralMode(flags) && type !== Op.createContainer && type !== Op.createTTL
+    const isEphemeral = isEphemeralMode(flags)
+    const kind = isEphemeral ? 'ephemeral' : type === Op.createContainer ? 'container' : 'other'
+    if (!this.isWithinQuota(input, kind, path.bytes, start, length, size)) return ErrorCode.QUOTA_EXCEEDED
+    const mayBeCompact = kind === 'other' && type !== Op.createTTL
     if (
       !this.hasMemory(length, mayBeCompact ? length - 1 - tree.parentLength : 0, size) &&
-      !this.hasAllowance(type, isEphemeralMode(flags), length, size)
+      !this.hasAllowance(kind, length, size) &&
+      !this.hasMemoryOfJob(input, length, size)
     )
       return NO_MEMORY
     if (acl !== null && !this.hasMemoryForAcl(acl)) return NO_MEMORY
@@ -244,7 +253,6 @@ export class ChangePreparer {
     if (this.inheriting?.covers(path.bytes, start, length)) acl = this.aclBelow(parent, acl)
 
     const parentCversion = asked > 0 && asked > counter ? asked : (counter + 1) | 0
-    const isEphemeral = isEphemeralMode(flags)
     // The transaction record starts with the same bytes as the request, so they are copied in one piece.
     if (acl === null && !isSequential) writeSlice(out, input, recordStart, openAclEnd - recordStart)
     else {
@@ -390,6 +398,7 @@ export class ChangePreparer {
     out.writeInt(length)
     writeSlice(out, input, start, length)
     if (!this.fits(out)) return ErrorCode.MARSHALLING_ERROR
+    this.jobRoom.noteDelete(start, start + length, tree.nodes.getInt(node, DATA_LENGTH))
     const { hash } = tree
     const treeNode = this.view.treeNodeOf(node)
     const pendingParent = this.view.removeChild(node, parent, this.zxid)
@@ -432,13 +441,13 @@ export class ChangePreparer {
     const size = Math.max(dataLength, 0)
     if (isMalformedQuota(bytes, start, length, bytes, dataStart, size)) return ErrorCode.BAD_ARGUMENTS
     const growth = size - nodes.getInt(node, DATA_LENGTH)
-    if (!this.isWithinQuota(bytes, start, length, growth, 0)) return ErrorCode.QUOTA_EXCEEDED
+    if (!this.isWithinQuota(input, 'set', bytes, start, length, growth)) return ErrorCode.QUOTA_EXCEEDED
     const version = nodes.getInt(node, VERSION)
     if (expected !== -1 && expected !== version) return ErrorCode.BAD_VERSION
     // The first change expands a compact node to a full record. That needs memory, unless shorter data frees more than the record
     // takes.
     const needsMemory = isCompactNode(node) ? size - growth < 2 * (RECORD_BYTES + length + size) : growth > 0
-    if (needsMemory && !this.hasMemory(length, 0, size)) return NO_MEMORY
+    if (needsMemory && !this.hasMemory(length, 0, size) && !this.hasMemoryOfJob(input, length, size)) return NO_MEMORY
 
     const newVersion = versionAfter(version)
     // The transaction record starts with the same path and data as the request.
@@ -547,9 +556,15 @@ export class ChangePreparer {
   }
 
   /** Whether the create may use the memory reserve. A queue consumer needs an empty ephemeral node and its container to delete a job. */
-  private hasAllowance(type: number, isEphemeral: boolean, pathLength: number, dataLength: number): boolean {
-    if (dataLength > 0 || !(isEphemeral || type === Op.createContainer)) return false
+  private hasAllowance(kind: WriteKind, pathLength: number, dataLength: number): boolean {
+    if (dataLength > 0 || kind === 'other') return false
     return this.options.memory?.takeAllowance?.(RECORD_BYTES + pathLength) === true
+  }
+
+  /** Whether the write is part of a job's end, and may use the memory of that job. */
+  private hasMemoryOfJob(input: ByteReader, pathLength: number, dataLength: number): boolean {
+    if (!this.jobRoom.takeMemoryCredit(input.bytes, pathLength, dataLength)) return false
+    return this.options.memory?.takeForJobEnd?.(RECORD_BYTES + pathLength + dataLength) === true
   }
 
   private hasMemoryForAcl(acl: AclList): boolean {
@@ -567,12 +582,23 @@ export class ChangePreparer {
     return this.options.memory?.takeAcl(bytes, acls.heapBytes + tree.quotas.heapBytes) ?? true
   }
 
-  private isWithinQuota(path: Uint8Array, start: number, length: number, addedBytes: number, addedNodes: number): boolean {
+  private isWithinQuota(
+    input: ByteReader,
+    kind: WriteKind,
+    bytes: Uint8Array,
+    start: number,
+    length: number,
+    addedBytes: number,
+  ): boolean {
     const { quotas } = this.database.tree
     if (quotas.isEmpty()) return true
-    const check = quotas.check(utf8Read(path, start, start + length), addedBytes, addedNodes)
-    if (check.excess !== null) this.options.onQuotaExcess(check.excess)
-    return check.code === ErrorCode.OK || !this.options.isQuotaEnforced
+    const path = utf8Read(bytes, start, start + length)
+    const { excess } = quotas.check(path, addedBytes, kind === 'set' ? 0 : 1)
+    const isRefused = excess?.isHard === true && this.options.isQuotaEnforced
+    if (isRefused && this.jobRoom.takeQuota(input.bytes, { kind, path, addedBytes, excess })) return true
+    if (excess !== null) this.options.onQuotaExcess(excess)
+    if (!isRefused && kind !== 'set') this.jobRoom.noteCreate(path)
+    return !isRefused
   }
 }
 

@@ -1,6 +1,7 @@
 // Keeps the process within its memory limit. A server that accepts too much data crashes, and crashes again at each start when it
 // replays its log, so the data cannot even be deleted. The guard therefore keeps a reserve free for reads, deletes and restarts.
-// Requests may use about half of that reserve; data may use only a small allowance.
+// Requests may use about half of that reserve; data may use only a small allowance. A job's end, which frees as much as it takes, is
+// admitted while half of the reserve is free.
 //
 // The guard measures the process instead of adding up allocations. Callers announce their allocations, and the guard measures
 // again every few megabytes.
@@ -67,6 +68,7 @@ export class MemoryGuard implements MemoryHeadroom, RequestMemory {
   private readonly deps: MemoryGuardDeps
   /** For each kind of use, the bytes that may be allocated before the next measurement. */
   private dataCredit: number
+  private jobEndCredit: number
   private spareCredit: number
   private bufferCredit: number
   private watchCredit: number
@@ -91,6 +93,7 @@ export class MemoryGuard implements MemoryHeadroom, RequestMemory {
     this.deps = deps
     const credit = deps.meter === undefined || deps.memoryLimitBytes < 0 ? Number.POSITIVE_INFINITY : 0
     this.dataCredit = credit
+    this.jobEndCredit = credit
     this.spareCredit = credit
     this.bufferCredit = credit
     this.watchCredit = credit
@@ -108,6 +111,14 @@ export class MemoryGuard implements MemoryHeadroom, RequestMemory {
     if (bytes > this.allowance) return false
     this.allowance -= bytes
     return true
+  }
+
+  takeForJobEnd(bytes: number): boolean {
+    this.jobEndCredit -= bytes
+    if (this.jobEndCredit >= 0) return true
+    const available = this.measure(({ freeBytes, reserveBytes }) => freeBytes + reserveBytes / 2, bytes)
+    this.jobEndCredit = Math.min(CREDIT_MAX, available.bytes - bytes)
+    return this.jobEndCredit >= 0
   }
 
   /** The sizes of ACLs are summed instead of measured, because a heap measurement would include garbage. */

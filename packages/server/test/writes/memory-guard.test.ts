@@ -58,6 +58,15 @@ test('a full server has an allowance of 256 KiB', () => {
   expect(Array.from({ length: 300 }, () => server.guard.takeAllowance(1024)).filter(Boolean)).toHaveLength(256)
 })
 
+test('a full server admits the ends of jobs while half of its reserve is free', () => {
+  const server = new Process()
+  while (server.take(10_000));
+  while (server.guard.takeForJobEnd(10_000)) server.usedBytes += 10_000
+  expect((1000 * MIB - server.usedBytes) / memoryReserveOf(1000 * MIB)).toBeCloseTo(0.5, 2)
+  server.usedBytes -= MIB
+  expect(server.guard.takeForJobEnd(10_000)).toBe(true)
+})
+
 test('memory is measured once for many writes, and not for each refused write', () => {
   const server = new Process()
   for (let i = 0; i < 10_000; i++) server.take(1000)
