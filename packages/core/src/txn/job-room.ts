@@ -7,7 +7,7 @@
 //   write                                                      may use
 //   any write of a job's end                                   the node and the bytes of that job, under the same quota or in memory
 //   an empty container of a job's end                          exempt nodes
-//   the container <queue>/taken, if the queue has jobs         exempt nodes
+//   an empty container of `WORKER_DIRECTORIES`                 exempt nodes
 //   an empty claim in a queue without one, and its attempt     exempt nodes
 //
 // A job's end is a multi whose first two deletes are those of <queue>/taken/<job> and <queue>/entries/<job>.
@@ -16,7 +16,13 @@
 // the limit. The claim's deletion gives no credit: the claim may be exempt, so each job could become two without end.
 
 import { Ring } from '@tskeeper/protocol/basics'
-import { ATTEMPT_NODE, CLAIMS_DIRECTORY, ENTRIES_DIRECTORY, parseJobName } from '@tskeeper/protocol/layouts'
+import {
+  ATTEMPT_NODE,
+  CLAIMS_DIRECTORY,
+  DEAD_LETTER_DIRECTORY,
+  ENTRIES_DIRECTORY,
+  parseJobName,
+} from '@tskeeper/protocol/layouts'
 import { ErrorCode, utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
 import type { Database } from '../database/database.ts'
 import { byteAreaOf } from '../lib/byte-area.ts'
@@ -28,6 +34,14 @@ import type { PendingTreeView } from './pending-view.ts'
 const EXEMPT_NODES_MAX = 16
 /** Directories outlast their jobs, so they leave the last exempt nodes to a claim and its attempt. */
 const EXEMPT_DIRECTORIES_MAX = EXEMPT_NODES_MAX - 2
+
+/** The directories that a worker creates to claim, fail or requeue a job. It needs one only while the node `whileUsed` has children. */
+const WORKER_DIRECTORIES = [
+  { suffix: `/${CLAIMS_DIRECTORY}`, whileUsed: `/${ENTRIES_DIRECTORY}` },
+  { suffix: `/${DEAD_LETTER_DIRECTORY}`, whileUsed: `/${CLAIMS_DIRECTORY}` },
+  { suffix: `/${DEAD_LETTER_DIRECTORY}/${ENTRIES_DIRECTORY}`, whileUsed: `/${CLAIMS_DIRECTORY}` },
+  { suffix: `/${ENTRIES_DIRECTORY}`, whileUsed: `/${DEAD_LETTER_DIRECTORY}/${CLAIMS_DIRECTORY}` },
+]
 
 /** What a write does to its path. `other` is the create of a persistent or a TTL node. */
 export type WriteKind = 'set' | 'ephemeral' | 'container' | 'other'
@@ -128,7 +142,7 @@ export class JobRoom {
     if (kind === 'set' || addedBytes > 0) return false
     const claimedJob = kind === 'ephemeral' ? this.jobOfFirstClaim(path) : null
     const isAttempt = this.claimedJob !== null && path === `${this.claimedJob}/${ATTEMPT_NODE}`
-    const isDirectory = kind === 'container' && (this.endedJob(request) !== null || this.isNeededForClaims(path))
+    const isDirectory = kind === 'container' && (this.endedJob(request) !== null || this.isNeededByWorker(path))
     if (claimedJob === null && !isAttempt && !isDirectory) return false
     this.forgetApplied()
     const usage = excess.usage + (this.pendingCounts.get(excess.path) ?? 0)
@@ -172,9 +186,10 @@ export class JobRoom {
     return this.find(claim.job) === 0 ? null : claim.job
   }
 
-  private isNeededForClaims(path: string): boolean {
-    if (!path.endsWith(`/${CLAIMS_DIRECTORY}`)) return false
-    return this.childCountOf(path.slice(0, -CLAIMS_DIRECTORY.length) + ENTRIES_DIRECTORY) > 0
+  private isNeededByWorker(path: string): boolean {
+    return WORKER_DIRECTORIES.some(
+      ({ suffix, whileUsed }) => path.endsWith(suffix) && this.childCountOf(path.slice(0, -suffix.length) + whileUsed) > 0,
+    )
   }
 
   private childCountOf(path: string): number {

@@ -80,6 +80,12 @@ test.each<[string, number, MultiPart[]]>([
   ['a claim is persistent', QUOTA_EXCEEDED, [create(claimOf(0, '/app/idle'))]],
   ['a claim has no job', QUOTA_EXCEEDED, [create(claimOf(7, '/app/idle'), 0, ephemeral)]],
   ['a queue with jobs gets its directory of claims', OK, [create('/app/new/taken', 0, container)]],
+  [
+    'a claimed job gets the directories to fail',
+    OK,
+    [create('/app/q/failed', 0, container), create('/app/q/failed/entries', 0, container)],
+  ],
+  ['a queue without claims gets the directories to fail', QUOTA_EXCEEDED, [create('/app/idle/failed', 0, container)]],
   ['a node without jobs gets a directory of claims', QUOTA_EXCEEDED, [create('/app/taken', 0, container)]],
 ])('at a full quota, %s: %i', (_, code, parts) => {
   const bench = withQueues()
