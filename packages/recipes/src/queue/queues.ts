@@ -38,7 +38,7 @@ import {
   type QueueOptions,
 } from './job-queue.ts'
 import { PREPARE_PUT } from './put/attached-writes.ts'
-import type { NewJob } from './put/job-writer.ts'
+import type { NewJob } from './put/new-job.ts'
 import type { QueueLimits } from './queue-limits.ts'
 import { QUEUE_OPTION_HINTS } from './take/attempts.ts'
 import type { TakenEntry } from './take/taken-entry.ts'

@@ -296,7 +296,7 @@ test('a put whose reply was lost with its session is not judged by the receipt o
   // Hold the put back until an acknowledgement of the new session has asked for a receipt.
   const writer = JobWriter.of(zk, two.path)
   vi.spyOn(zk, 'multi').mockImplementationOnce(async () => {
-    await writer.receipt(OPEN_ACL)
+    await writer.receipt.pathInSession(OPEN_ACL)
     throw new ZooKeeperError('CONNECTION_LOSS', 'another connection is lost')
   })
   await world.expireUnreachable(zk)

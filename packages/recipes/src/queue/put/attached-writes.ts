@@ -14,7 +14,10 @@ import { QueueExtension } from '../queue-extension.ts'
 import { ClientState, QueueHome } from '../queue-home.ts'
 import { QueuePaths } from '../queue-paths.ts'
 import { admitAttachedPuts } from '../quota-reserve.ts'
-import { creationOf, JobWriter, LOSSES_MAX, type NewJob, SMALL_DATA_BYTES } from './job-writer.ts'
+import { LOSSES_MAX, SMALL_DATA_BYTES } from './batch-write.ts'
+import { LOOKUP_BY_LEADER } from './job-keys.ts'
+import { JobWriter } from './job-writer.ts'
+import { creationOf, keysOf, type NewJob } from './new-job.ts'
 
 /** A job for a queue, as its `put` would add it. */
 export interface AttachedPut {
@@ -96,7 +99,9 @@ export class AttachedWrites {
         const writer = JobWriter.of(this.#zk, queue)
         admissions.use(writer.hold())
         const acl = all[0]?.entry.acl ?? []
-        admissions.use(await admitAttachedPuts(this.#zk, this.#source, queue, all.length, acl, () => writer.receipt(acl)))
+        admissions.use(
+          await admitAttachedPuts(this.#zk, this.#source, queue, all.length, acl, () => writer.receipt.pathInSession(acl)),
+        )
       }
       for (let failures = 1; !(await this.#try(own, keyed, send, failures)); failures++);
       this.refusal = null
@@ -120,7 +125,7 @@ export class AttachedWrites {
     const byLeader = new Set<string>()
     const opCount = own.length + this.#writes.length + GUARDS_PER_QUEUE * keyed.size
     if (keyed.size <= queues.MARKERS_MAX && opCount <= queues.MARKED_OPS_MAX)
-      for (const queue of keyed) if (await JobWriter.of(zk, queue).hasExtension()) byLeader.add(queue)
+      for (const queue of keyed) if (await JobWriter.of(zk, queue).keys.areKnownToLeader()) byLeader.add(queue)
     const attempt = async (): Promise<boolean> => {
       const { writes, guards } = await this.#plan(own, keyed, byLeader)
       const operations = [...own, ...writes.keys(), ...guards.keys()]
@@ -158,8 +163,8 @@ export class AttachedWrites {
     const prepare = async (queue: string): Promise<void> => {
       const entries = targets.get(queue)?.map(({ entry }) => entry) ?? []
       const writer = JobWriter.of(this.#zk, queue)
-      const receipt = await writer.receipt(entries[0]?.acl ?? [])
-      const { keysVersion, present } = await writer.readKeys(entries, byLeader.has(queue), deleted)
+      const receipt = await writer.receipt.pathInSession(entries[0]?.acl ?? [])
+      const { keysVersion, present } = byLeader.has(queue) ? LOOKUP_BY_LEADER : await writer.keys.lookUp(keysOf(entries), deleted)
       guards.set({ type: 'check', path: receipt, version: -1 }, queue)
       guards.set({ type: 'set', path: new QueuePaths(queue).receipts, data: '', version: keysVersion }, queue)
       for (const key of present.keys()) taken.add(`${queue} ${key}`)
@@ -190,7 +195,7 @@ export class AttachedWrites {
   async #afterGuard(queue: string, failed: TransactionOperation, error: unknown, failures: number): Promise<void> {
     const extension = new QueueExtension(new QueueHome(this.#zk, queue))
     const isMarker = failed.path === entriesOf(queue)
-    if (isZooKeeperError(error, 'NO_NODE')) JobWriter.of(this.#zk, queue).forgetReceipt(failed.path)
+    if (isZooKeeperError(error, 'NO_NODE')) JobWriter.of(this.#zk, queue).receipt.forget(failed.path)
     else if (isMarker && isZooKeeperError(error, 'BAD_VERSION')) extension.noteRefusal()
     // A rival has added a key, or the leader's index is not ready.
     else if (isZooKeeperError(error, isMarker ? 'BAD_ARGUMENTS' : 'BAD_VERSION'))
