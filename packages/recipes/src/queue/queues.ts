@@ -561,7 +561,7 @@ export class DelayQueue<T = NoCodec> extends Queue<T> {
 
 interface PreparedPut {
   readonly zk: ZooKeeper
-  readonly entry: NewJob
+  readonly job: NewJob
 }
 
 function preparePut<T>(
@@ -574,7 +574,7 @@ function preparePut<T>(
   const [options = {}] = checks.checkArguments('attachPut', { options: rule }, [given as PutOptions | undefined])
   return {
     zk: clientOf(queue),
-    entry: entriesOf(queue).entryOf('attachPut', data, place(queue, options), options.deduplicationKey),
+    job: entriesOf(queue).entryOf('attachPut', data, place(queue, options), options.deduplicationKey),
   }
 }
 

@@ -6,7 +6,16 @@
 // Servers compare each part of a transaction with the usage before that transaction. So a transaction needs one free node, whatever
 // it creates and deletes, and a batch of jobs can exceed the quota.
 
-import { type Acl, isZooKeeperError, makeUuid, Perm, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import {
+  type Acl,
+  isZooKeeperError,
+  makeUuid,
+  Perm,
+  retries,
+  type TransactionOperation,
+  type ZooKeeper,
+  ZooKeeperError,
+} from '@tskeeper/client'
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { childPath, createInDirectory, isContainer, listDirectory, parentPathOf } from '../nodes/directory.ts'
 import { deleteGuaranteed } from '../nodes/protected-create.ts'
@@ -37,11 +46,9 @@ const STANDSTILLS_MAX = 3
 
 /** How many more nodes the hard count quota allows below a path. Null if the quota cannot be read. */
 export async function remainingNodeQuota(zk: ZooKeeper, path: string): Promise<number | null> {
-  return ClientState.of(zk).support.enforcesQuotas === false
-    ? Number.POSITIVE_INFINITY
-    : await hooksOf(zk)
-        .quotaRoom(path)
-        .catch(() => null)
+  if (ClientState.of(zk).support.enforcesQuotas === false) return Number.POSITIVE_INFINITY
+  const reading = hooksOf(zk).quotaRoom(path)
+  return await reading.catch(() => null)
 }
 
 /** Whether new nodes would use up the workers' reserve. False if the quota is exhausted, which is left to the servers to enforce. */
@@ -112,22 +119,27 @@ export async function admitAttachedPuts(
   const othersCount = known.attachedPutCount
   known.attachedPutCount += count
   using admission = new DisposableStack()
-  admission.defer(() => (known.attachedPutCount -= count))
+  admission.defer(() => {
+    known.attachedPutCount -= count
+  })
   const capacity = (await remainingNodeQuota(zk, target)) ?? Number.POSITIVE_INFINITY
   if (!Number.isFinite(capacity)) known.unlimitedUntilMs = nowMs + QUOTA_RECHECK_MS
-  if (nodeQuotaAboveReserve(capacity - othersCount - count) >= QUOTA_MARGIN) return admission.move()
+  const freeAfterPuts = capacity - othersCount - count
+  if (nodeQuotaAboveReserve(freeAfterPuts) >= QUOTA_MARGIN) return admission.move()
   // Under one quota, a job that becomes one other job needs no room. Refusing it would stop the pipeline that frees the quota.
   const isShared = Number.isFinite(await remainingNodeQuota(zk, commonAncestorOf(source, target)))
   if (isShared && count === 1) return admission.move()
   if (!isShared) await makeReceipt()
-  const room = capacity - othersCount - count + (isShared ? 2 : 0)
+  // The acknowledgement frees the nodes of its job and its claim.
+  const room = isShared ? freeAfterPuts + 2 : freeAfterPuts
   const refusal = nodeQuotaAboveReserve(room) < 0 ? await quotaErrorForPut(zk, target, room, acl) : null
   if (refusal !== null) throw refusal
   return admission.move()
 }
 
 function commonAncestorOf(path: string, other: string): string {
-  return `${other}/`.startsWith(`${path}/`) ? path || '/' : commonAncestorOf(parentPathOf(path), other)
+  if (`${other}/`.startsWith(`${path}/`)) return path || '/'
+  return commonAncestorOf(parentPathOf(path), other)
 }
 
 /** Whether the servers enforce hard quotas (`enforceQuota`). No request reports that, so each client briefly exceeds a quota once. */
@@ -136,15 +148,14 @@ async function isEnforced(zk: ZooKeeper, receipts: string, acl: readonly Acl[]):
   if (support.enforcesQuotas !== null) return support.enforcesQuotas
   const last = childPath(receipts, makeUuid(zk.runtime.random))
   const paths = Array.from({ length: PROBE_NODES }, (_, index) => `${last}-${index}`)
-  const options = { mode: 'ephemeral', acl } as const
+  const creationOf = (path: string): TransactionOperation => ({ type: 'create', path, data: '', mode: 'ephemeral', acl })
+  const deletionOf = (path: string): TransactionOperation => ({ type: 'delete', path })
   const once = { retry: retries.none }
   try {
     // Create and delete one node first, so that a client without the delete permission fails without leaving nodes behind.
-    const attempt = () => zk.transaction().create(last, '', options).delete(last)
-    await createInDirectory(zk, receipts, acl, null, () =>
-      paths.reduce((all, path) => all.create(path, '', options), attempt()).commit(once),
-    )
-    await paths.reduce((all, path) => all.delete(path), attempt()).commit(once)
+    const trial: TransactionOperation[] = [creationOf(last), deletionOf(last)]
+    await createInDirectory(zk, receipts, acl, null, () => zk.multi([...trial, ...paths.map(creationOf)], once))
+    await zk.multi([...trial, ...paths.map(deletionOf)], once)
     support.enforcesQuotas = false
   } catch (error) {
     // NO_NODE also proves enforcement: a worker hit the quota and deleted the probe nodes.
@@ -165,7 +176,8 @@ function familyOf(queue: string): [main: QueuePaths, failed: QueuePaths] {
 async function claimsSharingQuota(zk: ZooKeeper, queue: string): Promise<{ exist: boolean; zxids: string }> {
   const family = familyOf(queue)
   const parent = parentPathOf(family[0].queue) || '/'
-  const names = Number.isFinite(await remainingNodeQuota(zk, parent)) ? await zk.children(parent).catch(() => []) : []
+  const isParentLimited = Number.isFinite(await remainingNodeQuota(zk, parent))
+  const names = isParentLimited ? await zk.children(parent).catch(() => []) : []
   const queues = [...family, ...names.slice(0, SIBLINGS_MAX).map((name) => new QueuePaths(childPath(parent, name)))]
   const stats = await Promise.all(
     queues.map(({ claims }) => retryAcrossSessions(zk, null, () => zk.exists(claims)).catch(() => null)),
@@ -243,24 +255,29 @@ async function makeRoom(zk: ZooKeeper, queue: string, writer: Writer, refusal: u
   if ('signal' in writer) {
     if (!isQuota) return false
     await backOffUntilConnected(zk, writer.signal, refusals)
-    await unlessAborted(writer.signal, reclaimQuota(zk, queue, refusals < IMPATIENT_FROM ? 0 : Number.POSITIVE_INFINITY))
+    const ignoredClaims = refusals < IMPATIENT_FROM ? 0 : Number.POSITIVE_INFINITY
+    await unlessAborted(writer.signal, reclaimQuota(zk, queue, ignoredClaims))
     return true
   }
   // At first, another worker may be freeing quota for its own claim.
   if (writer.ownClaims === 0) return refusals < IMPATIENT_FROM || (await reclaimQuota(zk, queue, 0))
   // A job that cannot move does not stop the queue. So it costs the producers their receipts only once, and only if nodes are short.
-  return refusals === 1 && isQuota && (await mayBeAtCountQuota(zk, queue)) && (await reclaimQuota(zk, queue, 1))
+  if (refusals > 1 || !isQuota) return false
+  return (await mayBeAtCountQuota(zk, queue)) && (await reclaimQuota(zk, queue, 1))
 }
 
 /** Deletes those of the nodes that are empty containers, if it can, and returns their number. */
 async function deleteEmpty(zk: ZooKeeper, paths: readonly string[]): Promise<number> {
   const isOpen = async (path: string): Promise<boolean> =>
     (await zk.getAcl(path)).acl.some(({ scheme, perms }) => scheme === 'world' && perms === Perm.all)
+  const isOpenWithParent = async (path: string): Promise<boolean> =>
+    (await isOpen(path)) && (await isOpen(parentPathOf(path) || '/'))
   const remove = async (path: string): Promise<number> => {
     const stat = await zk.exists(path)
     if (stat?.numChildren !== 0 || stat.dataLength !== 0) return 0
     // Apache's servers do not report node types. There, require open ACLs on the node and its parent, so anybody can recreate it.
-    if (!((await isContainer(zk, path, null)) ?? ((await isOpen(path)) && (await isOpen(parentPathOf(path) || '/'))))) return 0
+    const isReplaceable = (await isContainer(zk, path, null)) ?? (await isOpenWithParent(path))
+    if (!isReplaceable) return 0
     await zk.delete(path)
     return 1
   }

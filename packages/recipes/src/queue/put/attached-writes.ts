@@ -4,25 +4,31 @@
 //
 // So the index of a failed operation tells a lost claim from a refused write, and a job may put its own key again.
 
-import { isZooKeeperError, TransactionError, type TransactionOperation, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import {
+  type Acl,
+  isZooKeeperError,
+  TransactionError,
+  type TransactionOperation,
+  type ZooKeeper,
+  ZooKeeperError,
+} from '@tskeeper/client'
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
-import { rules } from '@tskeeper/protocol/basics'
+import { assert, rules } from '@tskeeper/protocol/basics'
 import * as queues from '@tskeeper/protocol/queues'
 import { ensureDirectory, rootClientOf } from '../../nodes/directory.ts'
-import { isQuotaOrMemoryError, isSessionExpiredError, isTransientError } from '../../session/retry.ts'
-import { QueueExtension } from '../queue-extension.ts'
-import { ClientState, QueueHome } from '../queue-home.ts'
+import { ClientState } from '../queue-home.ts'
 import { QueuePaths } from '../queue-paths.ts'
 import { admitAttachedPuts } from '../quota-reserve.ts'
 import { LOSSES_MAX, SMALL_DATA_BYTES } from './batch-write.ts'
 import { LOOKUP_BY_LEADER } from './job-keys.ts'
 import { JobWriter } from './job-writer.ts'
 import { creationOf, keysOf, type NewJob } from './new-job.ts'
+import { type Failure, type Refusal, refusalOf } from './refusal.ts'
 
 /** A job for a queue, as its `put` would add it. */
 export interface AttachedPut {
   readonly queue: string
-  readonly entry: NewJob
+  readonly job: NewJob
 }
 
 /** Any of the three queues. */
@@ -38,27 +44,37 @@ export const PREPARE_PUT: unique symbol = Symbol.for('tskeeper.recipes.preparePu
 
 /** Throws `BAD_ARGUMENTS` unless `zk` can make this put. */
 export function attachedPutOf(zk: ZooKeeper, queue: QueueWithPut, put: readonly unknown[]): AttachedPut {
-  const prepared: { zk: ZooKeeper; entry: NewJob } | undefined = Object(queue)[PREPARE_PUT]?.(...put)
+  const prepared: { zk: ZooKeeper; job: NewJob } | undefined = Object(queue)[PREPARE_PUT]?.(...put)
   if (prepared === undefined)
     throw new ZooKeeperError(
       'BAD_ARGUMENTS',
       `attachPut: the first argument ${rules.mustBe('a queue, such as new FifoQueue(zk, path)', queue).message}`,
     )
-  if (rootClientOf(prepared.zk) === rootClientOf(zk) && prepared.zk.chroot === zk.chroot)
-    return { queue: queue.path, entry: prepared.entry }
+  const isSameClient = rootClientOf(prepared.zk) === rootClientOf(zk) && prepared.zk.chroot === zk.chroot
+  if (isSameClient) return { queue: queue.path, job: prepared.job }
   const message = `attachPut: ${queue.path} has another client or root than the job's queue, and one transaction has only one: construct both with the same client`
   throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: queue.path })
 }
 
 type Write = AttachedPut | TransactionOperation
 
+/** Commits the operations in one transaction. */
+type Send = (operations: TransactionOperation[]) => Promise<void>
+
 /** The operations of one try. */
 interface Plan {
   /** The program's, each with the put that it stands for. */
-  readonly writes: ReadonlyMap<TransactionOperation, AttachedPut | null>
+  readonly writes: Map<TransactionOperation, AttachedPut | null>
   /** The operations that guard a queue's keys, each with that queue. */
-  readonly guards: ReadonlyMap<TransactionOperation, string>
+  readonly guards: Map<TransactionOperation, string>
 }
+
+/** The result of one try. */
+type Outcome = 'committed' | 'again' | Failure
+
+/** Writes are added while it is `open`. A commit that has failed may be followed by another. */
+type State =
+  { readonly kind: 'open' | 'committing' | 'committed' } | { readonly kind: 'failed'; readonly refusal: Refusal | null }
 
 /** Caps the backoff after a lost race, because a client that waits longer keeps losing. */
 const RACES_COUNTED_MAX = 3
@@ -68,11 +84,14 @@ const MISSES_MAX = 10
 const GUARDS_PER_QUEUE = 3
 
 export class AttachedWrites {
-  /** Why the last commit has failed, if it was not for the job's own nodes or for the connection. */
-  refusal: 'full' | 'other' | null = null
   readonly #zk: ZooKeeper
   readonly #source: string
   readonly #writes: Write[] = []
+  /** The puts among the writes, by queue. */
+  readonly #targets = new Map<string, NewJob[]>()
+  /** The targets that get a job with a key. */
+  readonly #keyed = new Set<string>()
+  #state: State = { kind: 'open' }
   #lossCount = 0
   /** How often each node was found missing. */
   readonly #missCounts = new Map<string, number>()
@@ -83,144 +102,183 @@ export class AttachedWrites {
     this.#source = source
   }
 
+  /** Why the last commit has failed, if it was not for the job's own nodes or for the connection. */
+  get refusal(): Refusal | null {
+    return this.#state.kind === 'failed' ? this.#state.refusal : null
+  }
+
   add(writes: readonly Write[]): void {
-    for (const write of writes) this.#writes.push(write)
+    assert(this.#state.kind === 'open', 'writes must be attached before the first commit')
+    for (const write of writes) {
+      this.#writes.push(write)
+      if (!isPut(write)) continue
+      this.#targets.getOrInsert(write.queue, []).push(write.job)
+      if (write.job.key !== null) this.#keyed.add(write.queue)
+    }
   }
 
   /** Has `send` commit the operations `own`, and all writes behind them. */
-  async commit(own: readonly TransactionOperation[], send: (operations: TransactionOperation[]) => Promise<void>): Promise<void> {
-    const puts = this.#writes.filter(isPut)
-    const targets = Map.groupBy(puts, ({ queue }) => queue)
-    const keyed = new Set(puts.flatMap(({ queue, entry }) => (entry.key === null ? [] : queue)))
-    this.refusal = 'full'
-    try {
-      using admissions = new DisposableStack()
-      for (const [queue, all] of targets) {
-        const writer = JobWriter.of(this.#zk, queue)
-        admissions.use(writer.hold())
-        const acl = all[0]?.entry.acl ?? []
-        admissions.use(
-          await admitAttachedPuts(this.#zk, this.#source, queue, all.length, acl, () => writer.receipt.pathInSession(acl)),
-        )
-      }
-      for (let failures = 1; !(await this.#try(own, keyed, send, failures)); failures++);
-      this.refusal = null
-    } catch (error) {
-      const isOwn = error instanceof TransactionError ? error.failedIndex < own.length : this.refusal === null
-      if (isOwn || isSessionExpiredError(error) || isZooKeeperError(error, 'CLOSED')) this.refusal = null
-      else if (isTransientError(error)) this.refusal = this.#mayBeTooLarge() ? 'other' : null
-      else if (this.refusal !== 'full' || !isQuotaOrMemoryError(error)) this.refusal = 'other'
-      throw error
+  async commit(own: readonly TransactionOperation[], send: Send): Promise<void> {
+    assert(this.#state.kind === 'open' || this.#state.kind === 'failed', 'attached writes must commit only once')
+    this.#state = { kind: 'committing' }
+    const outcome = await this.#admitAndTry(own, send).catch((error: unknown): Failure => ({ error, part: 'put' }))
+    if (outcome === 'committed') {
+      this.#state = { kind: 'committed' }
+      return
+    }
+    this.#state = { kind: 'failed', refusal: refusalOf(outcome, () => this.#mayBeTooLarge()) }
+    throw outcome.error
+  }
+
+  async #admitAndTry(own: readonly TransactionOperation[], send: Send): Promise<'committed' | Failure> {
+    using admissions = new DisposableStack()
+    for (const [queue, jobs] of this.#targets) {
+      const writer = JobWriter.of(this.#zk, queue)
+      const acl = this.#aclOf(queue)
+      const makeReceipt = (): Promise<string> => writer.receipt.pathInSession(acl)
+      admissions.use(writer.hold())
+      admissions.use(await admitAttachedPuts(this.#zk, this.#source, queue, jobs.length, acl, makeReceipt))
+    }
+    for (let failures = 1; ; failures += 1) {
+      const byLeader = await this.#queuesForLeader(own)
+      const attempt = (): Promise<Outcome> => this.#try(own, byLeader, send, failures)
+      const outcome = await (byLeader.size === this.#keyed.size ? attempt() : this.#inTurn(attempt))
+      if (outcome !== 'again') return outcome
     }
   }
 
-  /** Returns false if it must be called again. */
-  async #try(
-    own: readonly TransactionOperation[],
-    keyed: ReadonlySet<string>,
-    send: (operations: TransactionOperation[]) => Promise<void>,
-    failures: number,
-  ): Promise<boolean> {
-    const zk = this.#zk
+  /** The targets whose keys the leader can look up in this transaction. */
+  async #queuesForLeader(own: readonly TransactionOperation[]): Promise<ReadonlySet<string>> {
     const byLeader = new Set<string>()
-    const opCount = own.length + this.#writes.length + GUARDS_PER_QUEUE * keyed.size
-    if (keyed.size <= queues.MARKERS_MAX && opCount <= queues.MARKED_OPS_MAX)
-      for (const queue of keyed) if (await JobWriter.of(zk, queue).keys.areKnownToLeader()) byLeader.add(queue)
-    const attempt = async (): Promise<boolean> => {
-      const { writes, guards } = await this.#plan(own, keyed, byLeader)
-      const operations = [...own, ...writes.keys(), ...guards.keys()]
-      try {
-        await send(operations)
-        return true
-      } catch (error) {
-        const failed = error instanceof TransactionError ? operations[error.failedIndex] : undefined
-        const put = failed && writes.get(failed)
-        const guarded = failed && guards.get(failed)
-        // The claim's guard and the connection report their errors without an operation, and so does a request that is too large.
-        if (failed === undefined && (isZooKeeperError(error, 'NO_NODE') || isZooKeeperError(error, 'ABORTED')))
-          this.refusal = null
-        else if (!put) this.refusal = 'other'
-        if (isZooKeeperError(error, 'NO_NODE') && this.#keepsMissing(put ? entriesOf(put.queue) : guarded)) throw error
-        if (put && isZooKeeperError(error, 'NO_NODE')) await this.#createDirectories(put, writes.values())
-        else if (guarded !== undefined && failed !== undefined) await this.#afterGuard(guarded, failed, error, failures)
-        else throw error
-        this.refusal = 'full'
-        return false
-      }
+    const opCount = own.length + this.#writes.length + GUARDS_PER_QUEUE * this.#keyed.size
+    if (this.#keyed.size > queues.MARKERS_MAX || opCount > queues.MARKED_OPS_MAX) return byLeader
+    for (const queue of this.#keyed) {
+      const { keys } = JobWriter.of(this.#zk, queue)
+      if (await keys.areKnownToLeader()) byLeader.add(queue)
     }
-    if (byLeader.size === keyed.size) return await attempt()
-    const client = ClientState.of(zk)
+    return byLeader
+  }
+
+  #inTurn(attempt: () => Promise<Outcome>): Promise<Outcome> {
+    const client = ClientState.of(this.#zk)
     const turn = Promise.allSettled([client.keyedAcknowledgement]).then(attempt)
     client.keyedAcknowledgement = turn
-    return await turn
+    return turn
   }
 
-  async #plan(own: readonly TransactionOperation[], keyed: ReadonlySet<string>, byLeader: ReadonlySet<string>): Promise<Plan> {
-    const guards = new Map<TransactionOperation, string>()
-    const taken = new Set<string>()
+  async #try(
+    own: readonly TransactionOperation[],
+    byLeader: ReadonlySet<string>,
+    send: Send,
+    failures: number,
+  ): Promise<Outcome> {
+    const plan = await this.#plan(own, byLeader)
+    const operations = [...own, ...plan.writes.keys(), ...plan.guards.keys()]
+    try {
+      await send(operations)
+      return 'committed'
+    } catch (error) {
+      if (!(error instanceof TransactionError)) {
+        // The claim's guard and the connection report their errors without an operation, and so does a request that is too large.
+        const isClaimLost = isZooKeeperError(error, 'NO_NODE') || isZooKeeperError(error, 'ABORTED')
+        return { error, part: isClaimLost ? 'job' : 'operation' }
+      }
+      if (error.failedIndex < own.length) return { error, part: 'job' }
+      const failed = operations[error.failedIndex] as TransactionOperation
+      const put = plan.writes.get(failed) ?? null
+      if (put !== null) return await this.#afterPut(put.queue, error)
+      const guarded = plan.guards.get(failed)
+      if (guarded !== undefined) return await this.#afterGuard(guarded, failed, error, failures)
+      return { error, part: 'operation' }
+    }
+  }
+
+  async #plan(own: readonly TransactionOperation[], byLeader: ReadonlySet<string>): Promise<Plan> {
+    const plan: Plan = { writes: new Map(), guards: new Map() }
+    const takenKeys = new Map<string, Set<string | null>>()
     const deleted = own.map(({ path }) => path)
-    const targets = Map.groupBy(this.#writes.filter(isPut), ({ queue }) => queue)
-    const prepare = async (queue: string): Promise<void> => {
-      const entries = targets.get(queue)?.map(({ entry }) => entry) ?? []
+    const guardKeys = async (queue: string): Promise<void> => {
       const writer = JobWriter.of(this.#zk, queue)
-      const receipt = await writer.receipt.pathInSession(entries[0]?.acl ?? [])
-      const { keysVersion, present } = byLeader.has(queue) ? LOOKUP_BY_LEADER : await writer.keys.lookUp(keysOf(entries), deleted)
-      guards.set({ type: 'check', path: receipt, version: -1 }, queue)
-      guards.set({ type: 'set', path: new QueuePaths(queue).receipts, data: '', version: keysVersion }, queue)
-      for (const key of present.keys()) taken.add(`${queue} ${key}`)
+      const receipt = await writer.receipt.pathInSession(this.#aclOf(queue))
+      const keys = keysOf(this.#targets.get(queue) ?? [])
+      const { keysVersion, present } = byLeader.has(queue) ? LOOKUP_BY_LEADER : await writer.keys.lookUp(keys, deleted)
+      plan.guards.set({ type: 'check', path: receipt, version: -1 }, queue)
+      plan.guards.set({ type: 'set', path: writer.receipts, data: '', version: keysVersion }, queue)
+      takenKeys.set(queue, new Set(present.keys()))
     }
-    await Promise.all([...keyed].map(prepare))
-    for (const queue of byLeader) guards.set({ type: 'check', path: entriesOf(queue), version: queues.QUEUE_MARKER }, queue)
-    const writes = new Map<TransactionOperation, AttachedPut | null>()
+    await Promise.all(this.#keyed.values().map(guardKeys))
+    for (const queue of byLeader) plan.guards.set({ type: 'check', path: entriesOf(queue), version: queues.QUEUE_MARKER }, queue)
     for (const write of this.#writes) {
-      if (!isPut(write)) writes.set(write, null)
-      else if (write.entry.key === null || taken.size < taken.add(`${write.queue} ${write.entry.key}`).size)
-        writes.set(creationOf(entriesOf(write.queue), write.entry), write)
+      if (!isPut(write)) {
+        plan.writes.set(write, null)
+        continue
+      }
+      const { queue, job } = write
+      if (takenKeys.get(queue)?.has(job.key)) continue
+      if (job.key !== null) takenKeys.get(queue)?.add(job.key)
+      plan.writes.set(creationOf(entriesOf(queue), job), write)
     }
-    return { writes, guards }
+    return plan
   }
 
-  /** A refusal names only the first missing directory, and one try for each would cost the square of their number. */
-  async #createDirectories(failed: AttachedPut, puts: Iterable<AttachedPut | null>): Promise<void> {
-    const zk = this.#zk
-    const byQueue = new Map(Iterator.from(puts).flatMap((put) => (put === null ? [] : [[put.queue, put] as const])))
-    const create = async ({ queue, entry }: AttachedPut): Promise<void> => {
-      if (queue === failed.queue || (await zk.exists(entriesOf(queue)).catch(() => 'unknown')) === null)
-        await ensureDirectory(zk, entriesOf(queue), entry.acl, null)
+  /** Prepares the next try after a put into `queue` has failed, if one can succeed. */
+  async #afterPut(queue: string, error: TransactionError): Promise<Outcome> {
+    if (error.code !== 'NO_NODE' || this.#keepsMissing(entriesOf(queue))) return { error, part: 'put' }
+    // A refusal names only the first missing directory, and one try for each would cost the square of their number.
+    const create = async (target: string): Promise<void> => {
+      const isMissing = target === queue || (await this.#isMissing(entriesOf(target)))
+      if (isMissing) await ensureDirectory(this.#zk, entriesOf(target), this.#aclOf(target), null)
     }
-    await Promise.all(byQueue.values().map(create))
+    await Promise.all(this.#targets.keys().map(create))
+    return 'again'
   }
 
-  /** Prepares the next try after a queue's guard has failed, or throws if none can succeed. */
-  async #afterGuard(queue: string, failed: TransactionOperation, error: unknown, failures: number): Promise<void> {
-    const extension = new QueueExtension(new QueueHome(this.#zk, queue))
+  /** Prepares the next try after a guard of `queue` has failed, if one can succeed. */
+  async #afterGuard(queue: string, failed: TransactionOperation, error: TransactionError, failures: number): Promise<Outcome> {
+    const { extension, receipt } = JobWriter.of(this.#zk, queue)
     const isMarker = failed.path === entriesOf(queue)
-    if (isZooKeeperError(error, 'NO_NODE')) JobWriter.of(this.#zk, queue).receipt.forget(failed.path)
-    else if (isMarker && isZooKeeperError(error, 'BAD_VERSION')) extension.noteRefusal()
-    // A rival has added a key, or the leader's index is not ready.
-    else if (isZooKeeperError(error, isMarker ? 'BAD_ARGUMENTS' : 'BAD_VERSION'))
-      await extension.untilReady(isMarker ? failures : Math.min(failures, RACES_COUNTED_MAX), null)
-    else throw error
+    const isIndexUnready = isMarker && error.code === 'BAD_ARGUMENTS'
+    const isOvertaken = !isMarker && error.code === 'BAD_VERSION'
+    if (error.code === 'NO_NODE' && !this.#keepsMissing(queue)) receipt.forget(failed.path)
+    else if (isMarker && error.code === 'BAD_VERSION') extension.noteRefusal()
+    else if (isIndexUnready) await extension.untilReady(failures, null)
+    else if (isOvertaken) await extension.untilReady(Math.min(failures, RACES_COUNTED_MAX), null)
+    else return { error, part: 'operation' }
+    return 'again'
+  }
+
+  /** The ACL for a target's directories and receipt: that of its first put. */
+  #aclOf(queue: string): readonly Acl[] {
+    return this.#targets.get(queue)?.[0]?.acl ?? []
+  }
+
+  /** False if it cannot be read. */
+  #isMissing(path: string): Promise<boolean> {
+    return this.#zk.exists(path).then(
+      (stat) => stat === null,
+      () => false,
+    )
   }
 
   /** Counts a miss. An attached operation may itself delete what a later one needs, and then no try succeeds. */
-  #keepsMissing(path: string | undefined): boolean {
-    if (path === undefined) return false
+  #keepsMissing(path: string): boolean {
     const count = (this.#missCounts.get(path) ?? 0) + 1
     this.#missCounts.set(path, count)
     return count > MISSES_MAX
   }
 
-  /** A server that reports no request limit drops the connection at a longer write, each time. */
+  /** Counts a lost connection. A server that reports no request limit drops the connection at a longer write, each time. */
   #mayBeTooLarge(): boolean {
-    const sizeOf = (write: Write): number => Object(isPut(write) ? write.entry : write).data?.length ?? 0
-    const isLarge = this.#writes.reduce((sum, write) => sum + sizeOf(write), 0) > SMALL_DATA_BYTES
-    return isLarge && !hooksOf(this.#zk).knowsRequestLimit() && ++this.#lossCount >= LOSSES_MAX
+    let size = 0
+    for (const write of this.#writes) size += Object(isPut(write) ? write.job : write).data?.length ?? 0
+    if (size <= SMALL_DATA_BYTES || hooksOf(this.#zk).knowsRequestLimit()) return false
+    this.#lossCount += 1
+    return this.#lossCount >= LOSSES_MAX
   }
 }
 
 function isPut(write: Write): write is AttachedPut {
-  return 'entry' in write
+  return 'queue' in write && 'job' in write
 }
 
 function entriesOf(queue: string): string {
