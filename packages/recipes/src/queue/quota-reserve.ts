@@ -1,4 +1,5 @@
 // Lets workers drain a queue at a hard count quota. A claim is a node, so workers need free quota before they can free any.
+// Our leader admits a queue's first claim and a job's end anyway (the core's `job-room.ts`). Apache's and those of 0.11.0 do not.
 //
 // Producers read the quota and leave a few nodes unused, as a reserve for the workers of all queues under that quota. Producers that race
 // can use up this reserve. But each producer also has a receipt node, which workers delete as a last resort.

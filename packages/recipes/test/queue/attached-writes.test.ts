@@ -3,6 +3,7 @@ import { MARKED_OPS_MAX } from '@tskeeper/protocol/queues'
 import { expect, vi } from 'vitest'
 import { DelayQueue, FifoQueue, type JobContext, PriorityQueue, textCodec } from '../../src/index.ts'
 import { JobWriter } from '../../src/queue/put/job-writer.ts'
+import { withApacheQuotas } from '../support/apache-quotas.ts'
 import { test } from '../support/queue-routes.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
@@ -166,7 +167,39 @@ test('a full target gives jobs back without an attempt, and can still be drained
   await work(two, () => {})
 })
 
-test('a pipeline that fills one quota keeps moving', async () => {
+test.each([true, false])('an operation without room postpones its job without an attempt (Apache: %s)', async (isApache) => {
+  if (isApache) withApacheQuotas()
+  await using world = await World.start({ enforceQuota: true })
+  const zk = await world.client(QUIET)
+  await limit(zk, '/results', 1)
+  const [one] = stages(zk, { attemptsMax: 1 })
+  await one.put('doc')
+  const isPostponed = async () => (await one.jobCounts()).delayed === 1
+  await work(one, (_, { attach }) => attach({ type: 'create', path: '/results/doc' }), isPostponed)
+  expect(await Array.fromAsync(one.jobs('delayed'))).toMatchObject([{ attempts: 0 }])
+})
+
+test('without a free node, jobs are retried, fail, are requeued, and move on to new queues', async () => {
+  await using world = await World.start({ enforceQuota: true })
+  const zk = await world.client(QUIET)
+  await limit(zk, '/app', 100)
+  const [one] = stages(zk)
+  const targets = ['/app/next/a', '/app/next/b'].map((path) => new FifoQueue(zk, path, TEXT))
+  for (const job of ['a', 'b']) await one.put(job)
+  await zk.set('/zookeeper/quota/app/zookeeper_limits', 'countHardLimit=7')
+  await (await one.take()).retry({ delayMs: 0 })
+  await (await one.take()).fail()
+  await (await one.failed.take()).requeue()
+  for (const target of targets) {
+    const entry = await one.take()
+    entry.attachPut(target, decodeText(entry.data))
+    await entry.acknowledge()
+  }
+  expect(await Promise.all(targets.map((target) => textsOf(target)))).toEqual([['a'], ['b']])
+})
+
+test.each([true, false])('a pipeline that fills one quota keeps moving (Apache: %s)', async (isApache) => {
+  if (isApache) withApacheQuotas()
   await using world = await World.start({ enforceQuota: true })
   const zk = await world.client(QUIET)
   await limit(zk, '/app', 30)

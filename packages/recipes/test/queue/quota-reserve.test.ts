@@ -1,6 +1,9 @@
+// The clients' own means at a full quota. So these servers have only Apache's checks.
+
 import { decodeText, Perm, silentLogger, type ZooKeeper } from '@tskeeper/client'
 import { expect, vi } from 'vitest'
 import { FifoQueue } from '../../src/index.ts'
+import { withApacheQuotas } from '../support/apache-quotas.ts'
 import { test } from '../support/queue-routes.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
@@ -13,6 +16,7 @@ const QUIET = { logger: silentLogger }
 const limits = (count: number, bytes = -1): string => `count=-1,bytes=-1=;byteHardLimit=${bytes};countHardLimit=${count}`
 
 async function limitedWorld(count: number, bytes?: number, enforceQuota = true): Promise<World> {
+  withApacheQuotas()
   const world = await World.start({ enforceQuota })
   const zk = await world.client()
   await zk.create('/app')

@@ -1,8 +1,11 @@
 // The puts and operations that commit with a job's acknowledgement. They follow the job's own deletes in a transaction of their own:
 //
-//   delete claim | delete job | puts and operations, in the order of their calls | for each target with keys: its fence | markers
+//   delete claim | delete job | directories | puts and operations, in the order of their calls | fences of targets with keys | markers
 //
 // So the index of a failed operation tells a lost claim from a refused write, and a job may put its own key again.
+//
+// A target's directories are normally created beforehand. If the servers have no room for that, the transaction creates them, because our
+// leader admits the containers of a job's end at a full quota. Other servers refuse that, too, and the job is postponed.
 
 import {
   type Acl,
@@ -15,7 +18,8 @@ import {
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { assert, rules } from '@tskeeper/protocol/basics'
 import * as queues from '@tskeeper/protocol/queues'
-import { ensureDirectory, rootClientOf } from '../../nodes/directory.ts'
+import { ensureDirectory, parentPathOf, rootClientOf } from '../../nodes/directory.ts'
+import { isQuotaOrMemoryError } from '../../session/retry.ts'
 import { ClientState } from '../queue-home.ts'
 import { QueuePaths } from '../queue-paths.ts'
 import { admitAttachedPuts } from '../quota-reserve.ts'
@@ -63,6 +67,8 @@ type Send = (operations: TransactionOperation[]) => Promise<void>
 
 /** The operations of one try. */
 interface Plan {
+  /** The operations on the directories of full targets, each with that target. */
+  readonly directories: Map<TransactionOperation, string>
   /** The program's, each with the put that it stands for. */
   readonly writes: Map<TransactionOperation, AttachedPut | null>
   /** The operations that guard a queue's keys, each with that queue. */
@@ -91,6 +97,8 @@ export class AttachedWrites {
   readonly #targets = new Map<string, NewJob[]>()
   /** The targets that get a job with a key. */
   readonly #keyed = new Set<string>()
+  /** The targets that had no room for a directory or a receipt, each with that refusal. */
+  readonly #fullTargets = new Map<string, unknown>()
   #state: State = { kind: 'open' }
   #lossCount = 0
   /** How often each node was found missing. */
@@ -121,7 +129,7 @@ export class AttachedWrites {
   async commit(own: readonly TransactionOperation[], send: Send): Promise<void> {
     assert(this.#state.kind === 'open' || this.#state.kind === 'failed', 'attached writes must commit only once')
     this.#state = { kind: 'committing' }
-    const outcome = await this.#admitAndTry(own, send).catch((error: unknown): Failure => ({ error, part: 'put' }))
+    const outcome = await this.#admitAndTry(own, send).catch((error: unknown): Failure => ({ error, part: 'attached' }))
     if (outcome === 'committed') {
       this.#state = { kind: 'committed' }
       return
@@ -173,7 +181,7 @@ export class AttachedWrites {
     failures: number,
   ): Promise<Outcome> {
     const plan = await this.#plan(own, byLeader)
-    const operations = [...own, ...plan.writes.keys(), ...plan.guards.keys()]
+    const operations = [...own, ...plan.directories.keys(), ...plan.writes.keys(), ...plan.guards.keys()]
     try {
       await send(operations)
       return 'committed'
@@ -181,7 +189,7 @@ export class AttachedWrites {
       if (!(error instanceof TransactionError)) {
         // The claim's guard and the connection report their errors without an operation, and so does a request that is too large.
         const isClaimLost = isZooKeeperError(error, 'NO_NODE') || isZooKeeperError(error, 'ABORTED')
-        return { error, part: isClaimLost ? 'job' : 'operation' }
+        return { error, part: isClaimLost ? 'job' : 'attached' }
       }
       if (error.failedIndex < own.length) return { error, part: 'job' }
       const failed = operations[error.failedIndex] as TransactionOperation
@@ -189,24 +197,29 @@ export class AttachedWrites {
       if (put !== null) return await this.#afterPut(put.queue, error)
       const guarded = plan.guards.get(failed)
       if (guarded !== undefined) return await this.#afterGuard(guarded, failed, error, failures)
-      return { error, part: 'operation' }
+      const full = plan.directories.get(failed)
+      if (full !== undefined) return this.#afterDirectory(full, error)
+      return { error, part: 'attached' }
     }
   }
 
   async #plan(own: readonly TransactionOperation[], byLeader: ReadonlySet<string>): Promise<Plan> {
-    const plan: Plan = { writes: new Map(), guards: new Map() }
+    const plan: Plan = { directories: new Map(), writes: new Map(), guards: new Map() }
     const takenKeys = new Map<string, Set<string | null>>()
+    const unfenced = new Set<string>()
     const deleted = own.map(({ path }) => path)
     const guardKeys = async (queue: string): Promise<void> => {
       const writer = JobWriter.of(this.#zk, queue)
-      const receipt = await writer.receipt.pathInSession(this.#aclOf(queue))
+      const receipt = await this.#receiptOf(queue, byLeader.has(queue))
       const keys = keysOf(this.#targets.get(queue) ?? [])
       const { keysVersion, present } = byLeader.has(queue) ? LOOKUP_BY_LEADER : await writer.keys.lookUp(keys, deleted)
-      plan.guards.set({ type: 'check', path: receipt, version: -1 }, queue)
-      plan.guards.set({ type: 'set', path: writer.receipts, data: '', version: keysVersion }, queue)
+      if (receipt !== null) plan.guards.set({ type: 'check', path: receipt, version: -1 }, queue)
+      if (receipt === null && (await this.#isMissing(writer.receipts))) unfenced.add(queue)
+      else plan.guards.set({ type: 'set', path: writer.receipts, data: '', version: keysVersion }, queue)
       takenKeys.set(queue, new Set(present.keys()))
     }
     await Promise.all(this.#keyed.values().map(guardKeys))
+    if (this.#fullTargets.size > 0) await this.#planDirectories(plan, unfenced)
     for (const queue of byLeader) plan.guards.set({ type: 'check', path: entriesOf(queue), version: queues.QUEUE_MARKER }, queue)
     for (const write of this.#writes) {
       if (!isPut(write)) {
@@ -221,13 +234,64 @@ export class AttachedWrites {
     return plan
   }
 
+  /** Null if there is no room for one. Only a client that looks the keys up itself cannot do without. */
+  async #receiptOf(queue: string, isByLeader: boolean): Promise<string | null> {
+    if (isByLeader && this.#fullTargets.has(queue)) return null
+    try {
+      return await JobWriter.of(this.#zk, queue).receipt.pathInSession(this.#aclOf(queue))
+    } catch (error) {
+      if (!isByLeader) throw error
+      this.#noteFull(queue, error)
+      return null
+    }
+  }
+
+  /** Adds the missing directories of the full targets. Those in `unfenced` have no directory of receipts, whose version could be raised. */
+  async #planDirectories({ directories }: Plan, unfenced: ReadonlySet<string>): Promise<void> {
+    const planned = new Set<string>()
+    for (const queue of this.#fullTargets.keys()) {
+      const creation = { type: 'create', data: '', mode: 'container', acl: this.#aclOf(queue) } as const
+      for (const path of await this.#missingDownTo(entriesOf(queue))) {
+        if (!planned.has(path)) directories.set({ ...creation, path }, queue)
+        planned.add(path)
+      }
+      if (!unfenced.has(queue)) continue
+      // This proves that the directory is still missing. Then no client has a receipt, so none can rely on its own lookup of keys.
+      const { receipts } = JobWriter.of(this.#zk, queue)
+      directories.set({ ...creation, path: receipts }, queue)
+      directories.set({ type: 'delete', path: receipts }, queue)
+    }
+  }
+
+  /** The path and its ancestors, as far as they are missing, parents first. */
+  async #missingDownTo(path: string): Promise<string[]> {
+    if (path === '' || !(await this.#isMissing(path))) return []
+    return [...(await this.#missingDownTo(parentPathOf(path))), path]
+  }
+
+  /** Throws `error` unless it is a lack of room. */
+  #noteFull(queue: string, error: unknown): void {
+    if (!isQuotaOrMemoryError(error)) throw error
+    this.#fullTargets.set(queue, error)
+  }
+
+  /** Another client may have created or deleted a directory since the plan. Otherwise the lack of room stands. */
+  #afterDirectory(queue: string, error: TransactionError): Outcome {
+    const isOutdated = error.code === 'NODE_EXISTS' || error.code === 'NO_NODE'
+    if (isOutdated && !this.#keepsMissing(queue)) return 'again'
+    return { error: this.#fullTargets.get(queue), part: 'attached' }
+  }
+
   /** Prepares the next try after a put into `queue` has failed, if one can succeed. */
   async #afterPut(queue: string, error: TransactionError): Promise<Outcome> {
-    if (error.code !== 'NO_NODE' || this.#keepsMissing(entriesOf(queue))) return { error, part: 'put' }
+    if (error.code !== 'NO_NODE' || this.#keepsMissing(entriesOf(queue))) return { error, part: 'attached' }
     // A refusal names only the first missing directory, and one try for each would cost the square of their number.
     const create = async (target: string): Promise<void> => {
       const isMissing = target === queue || (await this.#isMissing(entriesOf(target)))
-      if (isMissing) await ensureDirectory(this.#zk, entriesOf(target), this.#aclOf(target), null)
+      if (!isMissing) return
+      await ensureDirectory(this.#zk, entriesOf(target), this.#aclOf(target), null).catch((cause: unknown) =>
+        this.#noteFull(target, cause),
+      )
     }
     await Promise.all(this.#targets.keys().map(create))
     return 'again'
@@ -243,7 +307,7 @@ export class AttachedWrites {
     else if (isMarker && error.code === 'BAD_VERSION') extension.noteRefusal()
     else if (isIndexUnready) await extension.untilReady(failures, null)
     else if (isOvertaken) await extension.untilReady(Math.min(failures, RACES_COUNTED_MAX), null)
-    else return { error, part: 'operation' }
+    else return { error, part: 'attached' }
     return 'again'
   }
 

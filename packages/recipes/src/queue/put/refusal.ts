@@ -8,13 +8,13 @@ export type Refusal = 'full' | 'other'
 
 export interface Failure {
   readonly error: unknown
-  /** What has failed: the job's own deletes, a put or its preparation, or anything else. */
-  readonly part: 'job' | 'put' | 'operation'
+  /** `job` stands for the deletes of the job and its claim. */
+  readonly part: 'job' | 'attached'
 }
 
 /** Null if the attached writes are not the cause. `isTooLarge` says whether their size explains a lost connection. */
 export function refusalOf({ error, part }: Failure, isTooLarge: () => boolean): Refusal | null {
   if (part === 'job' || isSessionExpiredError(error) || isZooKeeperError(error, 'CLOSED')) return null
   if (isTransientError(error)) return isTooLarge() ? 'other' : null
-  return part === 'put' && isQuotaOrMemoryError(error) ? 'full' : 'other'
+  return isQuotaOrMemoryError(error) ? 'full' : 'other'
 }
