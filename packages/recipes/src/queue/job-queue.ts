@@ -14,7 +14,7 @@ import { ClaimTransactions } from './fallback/claim-transactions.ts'
 import { type CancelOptions, cancelJobs, endDelay, type JobLocation } from './inspect/cancel-jobs.ts'
 import type { JobSelector } from './inspect/find-jobs.ts'
 import { JobWriter } from './put/job-writer.ts'
-import type { NewJob } from './put/new-job.ts'
+import type { JobDraft, NewJob } from './put/new-job.ts'
 import { QueueExtension } from './queue-extension.ts'
 import { QueueHome } from './queue-home.ts'
 import { QueueLimiter } from './queue-limits.ts'
@@ -138,20 +138,25 @@ export class JobQueue<T = NoCodec> {
     return [this.zk, this.paths.failed.queue, this.#acl === OPEN_ACL ? {} : { acl: this.#acl }]
   }
 
-  /** Checks and encodes a job, whose type depends on the codec. `call` names the method in errors. */
-  entryOf(call: string, job: unknown, { rank, dueMs }: Placement, key: string | undefined): NewJob {
-    const { clock, random } = this.zk.runtime
+  /** Checks and encodes a job, whose type depends on the codec. `call` names the method in errors. `place` is called at each stamp. */
+  draftOf(call: string, job: unknown, place: () => Placement, deduplicationKey: string | undefined): JobDraft {
     const encoded = this.#codec === undefined ? job : encodeForWrite(this.#codec, job as T)
     const [data] = checks.checkArguments(call, { data: copiedDataRule }, [encoded as DataInput])
-    const keyText = key === undefined ? null : layouts.keyPrefix(key)
-    const prefix = `_c_${makeTimeUuid(random, dueMs || clock.nowMs())}-${keyText ?? ''}${layouts.entryPrefix(rank)}`
-    return { prefix, dueMs, key: keyText, data, acl: this.#acl }
+    const key = deduplicationKey === undefined ? null : layouts.keyPrefix(deduplicationKey)
+    const acl = this.#acl
+    const stamp = (): NewJob => {
+      const { clock, random } = this.zk.runtime
+      const { rank, dueMs } = place()
+      const id = makeTimeUuid(random, dueMs || clock.nowMs())
+      return { prefix: `_c_${id}-${key ?? ''}${layouts.entryPrefix(rank)}`, dueMs, key, data, acl }
+    }
+    return { key, data, acl, stamp }
   }
 
   async put(call: string, job: unknown, placement: Placement, options: PutOptions | undefined): Promise<string | null> {
-    const entry = this.entryOf(call, job, placement, options?.deduplicationKey)
+    const newJob = this.draftOf(call, job, () => placement, options?.deduplicationKey).stamp()
     return await withRecipeTimeout(this.zk, `putting into ${this.path}`, options, (signal) =>
-      JobWriter.of(this.zk, this.path).add(entry, signal),
+      JobWriter.of(this.zk, this.path).add(newJob, signal),
     )
   }
 

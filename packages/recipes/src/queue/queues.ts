@@ -38,7 +38,7 @@ import {
   type QueueOptions,
 } from './job-queue.ts'
 import { PREPARE_PUT } from './put/attached-writes.ts'
-import type { NewJob } from './put/new-job.ts'
+import type { JobDraft } from './put/new-job.ts'
 import type { QueueLimits } from './queue-limits.ts'
 import { QUEUE_OPTION_HINTS } from './take/attempts.ts'
 import type { TakenEntry } from './take/taken-entry.ts'
@@ -561,7 +561,7 @@ export class DelayQueue<T = NoCodec> extends Queue<T> {
 
 interface PreparedPut {
   readonly zk: ZooKeeper
-  readonly job: NewJob
+  readonly job: JobDraft
 }
 
 function preparePut<T>(
@@ -572,10 +572,12 @@ function preparePut<T>(
   given: unknown,
 ): PreparedPut {
   const [options = {}] = checks.checkArguments('attachPut', { options: rule }, [given as PutOptions | undefined])
-  return {
-    zk: clientOf(queue),
-    job: entriesOf(queue).entryOf('attachPut', data, place(queue, options), options.deduplicationKey),
-  }
+  // The job is placed at the acknowledgement. By then the caller may have changed its options, and cannot catch an invalid one any more.
+  const { priority = 0, delayMs = 0, deduplicationKey }: PutOptions & { readonly priority?: number } = options
+  const fixed = { priority, delayMs }
+  place(queue, fixed)
+  const job = entriesOf(queue).draftOf('attachPut', data, () => place(queue, fixed), deduplicationKey)
+  return { zk: clientOf(queue), job }
 }
 
 function placeByPriority<T>(queue: Queue<T>, { priority = 0, delayMs = 0 }: PutOptions & { priority?: number } = {}): Placement {

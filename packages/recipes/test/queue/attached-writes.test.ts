@@ -1,4 +1,5 @@
 import { decodeText, OPEN_ACL, Perm, silentLogger, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { compareJobs, parseJobName, RANK_MAX } from '@tskeeper/protocol/layouts'
 import { MARKED_OPS_MAX } from '@tskeeper/protocol/queues'
 import { expect, vi } from 'vitest'
 import { DelayQueue, FifoQueue, type JobContext, PriorityQueue, textCodec } from '../../src/index.ts'
@@ -144,6 +145,34 @@ test('a taken entry stays with its client after a refusal', async () => {
   expect(entry.signal.aborted).toBe(false)
   await entry.retry({ delayMs: 0 })
   expect((await one.take()).attempt).toBe(2)
+})
+
+test("an attached job's delay, age and id count from the acknowledgement, and its arguments from the call", async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const [one, two] = stages(zk)
+  const later = new DelayQueue(zk, '/app/later', TEXT)
+  await one.put('doc')
+  const entry = await one.take()
+  const options = { delayMs: 60_000 }
+  entry.attachPut(two, 'now')
+  entry.attachPut(two, 'delayed', options)
+  entry.attachPut(later, 'delayed', options)
+  options.delayMs = 1
+  expect(() => entry.attachPut(later, 'never', { delayMs: RANK_MAX })).toThrow('dueMs must be')
+  const endMs = zk.runtime.clock.nowMs() + 3_600_000
+  using _clock = vi.spyOn(zk.runtime.clock, 'nowMs').mockReturnValue(endMs)
+  await entry.acknowledge()
+  const timesOf = async ({ path }: { path: string }): Promise<number[][]> => {
+    const names = (await zk.children(`${path}/entries`)).flatMap((name) => parseJobName(name) ?? []).sort(compareJobs)
+    return names.map(({ idTimeMs, retryAtMs, rank }) => [idTimeMs, retryAtMs, rank])
+  }
+  const dueMs = endMs + 60_000
+  expect(await timesOf(two)).toEqual([
+    [endMs, 0, 0],
+    [dueMs, dueMs, 0],
+  ])
+  expect(await timesOf(later)).toEqual([[dueMs, dueMs, dueMs]])
 })
 
 test('a full target gives jobs back without an attempt, and can still be drained', async () => {

@@ -26,13 +26,13 @@ import { admitAttachedPuts } from '../quota-reserve.ts'
 import { LOSSES_MAX, SMALL_DATA_BYTES } from './batch-write.ts'
 import { LOOKUP_BY_LEADER } from './job-keys.ts'
 import { JobWriter } from './job-writer.ts'
-import { creationOf, keysOf, type NewJob } from './new-job.ts'
+import { creationOf, type JobDraft, keysOf } from './new-job.ts'
 import { type Failure, type Refusal, refusalOf } from './refusal.ts'
 
 /** A job for a queue, as its `put` would add it. */
 export interface AttachedPut {
   readonly queue: string
-  readonly job: NewJob
+  readonly job: JobDraft
 }
 
 /** Any of the three queues. */
@@ -48,7 +48,7 @@ export const PREPARE_PUT: unique symbol = Symbol.for('tskeeper.recipes.preparePu
 
 /** Throws `BAD_ARGUMENTS` unless `zk` can make this put. */
 export function attachedPutOf(zk: ZooKeeper, queue: QueueWithPut, put: readonly unknown[]): AttachedPut {
-  const prepared: { zk: ZooKeeper; job: NewJob } | undefined = Object(queue)[PREPARE_PUT]?.(...put)
+  const prepared: { zk: ZooKeeper; job: JobDraft } | undefined = Object(queue)[PREPARE_PUT]?.(...put)
   if (prepared === undefined)
     throw new ZooKeeperError(
       'BAD_ARGUMENTS',
@@ -94,7 +94,7 @@ export class AttachedWrites {
   readonly #source: string
   readonly #writes: Write[] = []
   /** The puts among the writes, by queue. */
-  readonly #targets = new Map<string, NewJob[]>()
+  readonly #targets = new Map<string, JobDraft[]>()
   /** The targets that get a job with a key. */
   readonly #keyed = new Set<string>()
   /** The targets that had no room for a directory or a receipt, each with that refusal. */
@@ -229,7 +229,7 @@ export class AttachedWrites {
       const { queue, job } = write
       if (takenKeys.get(queue)?.has(job.key)) continue
       if (job.key !== null) takenKeys.get(queue)?.add(job.key)
-      plan.writes.set(creationOf(entriesOf(queue), job), write)
+      plan.writes.set(creationOf(entriesOf(queue), job.stamp()), write)
     }
     return plan
   }
