@@ -16,7 +16,7 @@ export * as rules from './rules/index.ts'
 export { SeededRandom } from './seeded-random.ts'
 export type { Clock, TimerHandle, Timers } from './time.ts'
 export { isCertificateFor, isIpAddress, serverNameOption } from './tls-names.ts'
-export { makeTimeUuid, makeUuid } from './uuid.ts'
+export { makeUuid, TimeUuids } from './uuid.ts'
 export {
   COUNTER_EXHAUSTED,
   counterOf,

@@ -17,10 +17,31 @@ export function makeUuid(random: Random): string {
   return String.fromCharCode(...codes)
 }
 
-/** Creates a version 7 UUID, which begins with a time in milliseconds since 1970. */
-export function makeTimeUuid(random: Random, timeMs: number): string {
-  const time = Math.min(Math.max(Math.ceil(timeMs), 0), 2 ** 48 - 1)
-    .toString(16)
-    .padStart(12, '0')
-  return `${time.slice(0, 8)}-${time.slice(8)}-7${makeUuid(random).slice(15)}`
+/**
+ * Creates version 7 UUIDs, which begin with a time in milliseconds since 1970. A counter follows, so those of the same time sort in the
+ * order of their creation (RFC 9562, section 6.2). It starts at a random value, which keeps the ids of different sources apart.
+ *
+ *   tttttttt-tttt-7ccc-8ccc-ccrrrrrrrrrr    t: time, c: counter, r: random
+ */
+export class TimeUuids {
+  readonly #random: Random
+  /** Null before the first id. */
+  #counter: number | null = null
+
+  constructor(random: Random) {
+    this.#random = random
+  }
+
+  next(timeMs: number): string {
+    const randomId = makeUuid(this.#random)
+    // Starting in the lower half leaves two billion ids before the counter wraps.
+    this.#counter = this.#counter === null ? Number.parseInt(randomId.slice(0, 8), 16) >>> 1 : (this.#counter + 1) >>> 0
+    const time = hexOf(Math.min(Math.max(Math.ceil(timeMs), 0), 2 ** 48 - 1), 12)
+    const count = hexOf(this.#counter, 8)
+    return `${time.slice(0, 8)}-${time.slice(8)}-7${count.slice(0, 3)}-8${count.slice(3, 6)}-${count.slice(6)}${randomId.slice(-10)}`
+  }
+}
+
+function hexOf(value: number, digitCount: number): string {
+  return value.toString(16).padStart(digitCount, '0')
 }

@@ -2,7 +2,6 @@
 
 import { type Acl, type DataInput, OPEN_ACL, type ZooKeeper } from '@tskeeper/client'
 import * as checks from '@tskeeper/client/internal/argument-checks'
-import { makeTimeUuid } from '@tskeeper/protocol/basics'
 import * as layouts from '@tskeeper/protocol/layouts'
 import { copiedDataRule } from '../argument-rules.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
@@ -145,9 +144,8 @@ export class JobQueue<T = NoCodec> {
     const key = deduplicationKey === undefined ? null : layouts.keyPrefix(deduplicationKey)
     const acl = this.#acl
     const stamp = (): NewJob => {
-      const { clock, random } = this.zk.runtime
       const { rank, dueMs } = place()
-      const id = makeTimeUuid(random, dueMs || clock.nowMs())
+      const id = this.home.client.jobIds.next(dueMs || this.zk.runtime.clock.nowMs())
       return { prefix: `_c_${id}-${key ?? ''}${layouts.entryPrefix(rank)}`, dueMs, key, data, acl }
     }
     return { key, data, acl, stamp }

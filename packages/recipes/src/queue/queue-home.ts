@@ -9,6 +9,7 @@
 // A `QueueHome` is a queue object's way to both.
 
 import type { ZooKeeper } from '@tskeeper/client'
+import { TimeUuids } from '@tskeeper/protocol/basics'
 import { rootClientOf } from '../nodes/directory.ts'
 import { BacklogState } from './fallback/backlog-cache.ts'
 import { WaitingCalls } from './leader/member-wait-queue.ts'
@@ -48,6 +49,8 @@ export class QueueHome {
 
 export class ClientState {
   readonly support: ServerSupport
+  /** The ids of the client's jobs. Jobs go by them once their directory's sequence numbers are used up. */
+  readonly jobIds: TimeUuids
   readonly riskyJobs: RiskyJobs = new RiskyJobs()
   /** The attempts that the servers have refused to count, by the job's czxid and path. The least recently claimed comes first. */
   readonly attemptCounts: Map<string, number> = new Map()
@@ -59,6 +62,7 @@ export class ClientState {
 
   private constructor(root: ZooKeeper) {
     this.support = new ServerSupport(root)
+    this.jobIds = new TimeUuids(root.runtime.random)
   }
 
   static of(zk: ZooKeeper): ClientState {

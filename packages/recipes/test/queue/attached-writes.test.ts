@@ -175,6 +175,19 @@ test("an attached job's delay, age and id count from the acknowledgement, and it
   expect(await timesOf(later)).toEqual([[dueMs, dueMs, dueMs]])
 })
 
+test('puts and attached puts keep their order after the sequence numbers are used up', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const [one, two] = stages(zk)
+  await one.put('doc')
+  await zk.create('/app/two/entries/_tskeeper_counter-2147483647', '', { withParents: true })
+  const jobs = [...'abcdefghijklmnopqrst']
+  const paths = await Promise.all(jobs.map((job) => stages(zk)[1].put(job)))
+  expect(paths.filter((path) => !path?.endsWith('2147483647'))).toEqual([])
+  await work(one, (_, { attachPut }) => jobs.forEach((job) => attachPut(two, job)))
+  expect(await textsOf(two)).toEqual([...jobs, ...jobs])
+})
+
 test('a full target gives jobs back without an attempt, and can still be drained', async () => {
   await using world = await World.start({ enforceQuota: true })
   const zk = await world.client(QUIET)
