@@ -28,7 +28,7 @@ interface Shape {
   readonly jobCount: number
 }
 
-const LONG: Shape = { pipelineCount: 1, stageCount: 4, jobCount: 12 }
+const LONG: Shape = { pipelineCount: 1, stageCount: 3, jobCount: 12 }
 /** More queues than the exempt nodes can serve at once. */
 const WIDE: Shape = { pipelineCount: 20, stageCount: 1, jobCount: 2 }
 

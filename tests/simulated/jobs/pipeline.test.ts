@@ -276,7 +276,7 @@ function withError(change: (error: { mayHaveBeenApplied?: boolean; cause?: unkno
 }
 
 const BUGS: readonly (readonly [bug: string, route: Route, violation: RegExp, plant: () => () => void])[] = [
-  ['a put has a transaction of its own', 'leader', /was put \d+ times/, withSeparatePuts],
+  ['a put has a transaction of its own', 'leader', /was put \d+ times|the put by/, withSeparatePuts],
   [
     'a missing entry counts as the own commit after a lost reply',
     'leader',

@@ -63,6 +63,8 @@ interface Credit {
 interface EndedJob {
   /** The path of the job's quota, or null. */
   readonly quota: string | null
+  /** The same for its claim. */
+  readonly claimQuota: string | null
   readonly quotaCredit: Credit
   readonly memoryCredit: Credit
 }
@@ -145,7 +147,9 @@ export class JobRoom {
     const isDirectory = kind === 'container' && (this.endedJob(request) !== null || this.isNeededByWorker(path))
     if (claimedJob === null && !isAttempt && !isDirectory) return false
     this.forgetApplied()
-    const usage = excess.usage + (this.pendingCounts.get(excess.path) ?? 0)
+    // A job's end has deleted its claim by now. That only makes room for another exempt node.
+    const deletedCount = this.endedJob(request)?.claimQuota === excess.path ? 1 : 0
+    const usage = excess.usage + (this.pendingCounts.get(excess.path) ?? 0) - deletedCount
     if (usage > excess.limit + (isDirectory ? EXEMPT_DIRECTORIES_MAX : EXEMPT_NODES_MAX)) return false
     this.claimedJob = claimedJob
     this.noteCreate(path)
@@ -170,9 +174,12 @@ export class JobRoom {
   private endedJob(request: Uint8Array): EndedJob | null {
     if (this.ended !== null || this.deleteCount < 2) return this.ended
     const path = utf8Read(request, this.jobStart, this.jobEnd)
-    if (claimOf(utf8Read(request, this.claimStart, this.claimEnd))?.job !== path) return null
+    const claimPath = utf8Read(request, this.claimStart, this.claimEnd)
+    if (claimOf(claimPath)?.job !== path) return null
+    const { quotas } = this.database.tree
     this.ended = {
-      quota: this.database.tree.quotas.deepestPrefix(path),
+      quota: quotas.deepestPrefix(path),
+      claimQuota: quotas.deepestPrefix(claimPath),
       quotaCredit: { nodes: 1, bytes: this.jobBytes },
       memoryCredit: { nodes: 1, bytes: this.jobBytes },
     }

@@ -105,14 +105,15 @@ test('an end grants no permission, and its credit ends with it', () => {
 test('directories leave two exempt nodes to a claim', () => {
   const bench = withQueues()
   const { count } = limit(bench, '/app')
-  const containers = Array.from({ length: 14 }, (_, index) => create(`/app/${index}`, 0, container))
+  const containers = Array.from({ length: 15 }, (_, index) => create(`/app/${index}`, 0, container))
   const end = bench.multi(...END, ...containers, create('/app/result'))
+  bench.apply(end)
   const directory = bench.multi(create('/app/new/taken', 0, container))
   const claim = bench.multi(create(claimOf(1), 0, ephemeral), create(`${jobOf(1)}/_tskeeper_attempt`))
   const surplus = bench.multi(create(claimOf(0, '/app/idle'), 0, ephemeral))
   expect([end, directory, claim, surplus].map(codeOf)).toEqual([OK, QUOTA_EXCEEDED, OK, QUOTA_EXCEEDED])
-  bench.apply(end, directory, claim, surplus)
-  expect(usageOf(bench).count).toBe(count + 15)
+  bench.apply(directory, claim, surplus)
+  expect(usageOf(bench).count).toBe(count + 16)
 })
 
 test('no order of claims, ends and commits raises a full quota by more than 16 nodes, or by a byte', () => {
