@@ -116,7 +116,7 @@ test('directories leave two exempt nodes to a claim', () => {
   expect(usageOf(bench).count).toBe(count + 16)
 })
 
-test('no order of claims, ends and commits raises a full quota by more than 16 nodes, or by a byte', () => {
+test('no order of claims, ends and commits raises a full quota by more than 16 nodes, or by a byte', async () => {
   const step = fc.record({
     queue: fc.constantFrom('/app/q', '/app/idle', '/app/new'),
     containerCount: fc.nat(8),
@@ -144,7 +144,7 @@ test('no order of claims, ends and commits raises a full quota by more than 16 n
     }
     expect(peak).toBeLessThanOrEqual(16)
   })
-  fc.assert(property, { numRuns: 40 })
+  await fc.assert(property, { numRuns: 40 })
   expect(peak).toBeGreaterThanOrEqual(14)
 })
 

@@ -181,7 +181,7 @@ test('puts and attached puts keep their order after the sequence numbers are use
   const [one, two] = stages(zk)
   await one.put('doc')
   await zk.create('/app/two/entries/_tskeeper_counter-2147483647', '', { withParents: true })
-  const jobs = [...'abcdefghijklmnopqrst']
+  const jobs = Array.from({ length: 20 }, (_, index) => `job ${index}`)
   const paths = await Promise.all(jobs.map((job) => stages(zk)[1].put(job)))
   expect(paths.filter((path) => !path?.endsWith('2147483647'))).toEqual([])
   await work(one, (_, { attachPut }) => jobs.forEach((job) => attachPut(two, job)))
