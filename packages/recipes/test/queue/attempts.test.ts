@@ -2,6 +2,7 @@ import { CREATOR_ALL_ACL, decodeText, Perm, silentLogger, type ZooKeeper } from 
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { expect, vi } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue, type TakeSide } from '../../src/index.ts'
+import { withApacheQuotas } from '../support/apache-quotas.ts'
 import { byRoute, test } from '../support/queue-routes.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
@@ -187,6 +188,7 @@ test('an exhausted entry that cannot be moved is reported, kept and skipped', as
 })
 
 test('at a hard count quota the client counts the attempts, and a failing entry does not block the queue', async () => {
+  withApacheQuotas()
   await using world = await World.start({ enforceQuota: true })
   const warn = vi.fn()
   const zk = await world.client({ logger: { ...silentLogger, warn } })

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import { type Acl, CREATOR_ALL_ACL, Perm, silentLogger } from '@tskeeper/client'
 import { expect, vi } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue, textCodec } from '../../src/index.ts'
+import { withApacheQuotas } from '../support/apache-quotas.ts'
 import { fallbackTest, idleTake, leaderTest, test } from '../support/queue-routes.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
@@ -131,6 +132,7 @@ test.each(['countHardLimit=25', 'byteHardLimit=1500'])('a limited queue can be d
 })
 
 test.each(['before', 'after'])('jobs that cannot move at a byte quota do not fill a maximum that is set %s', async (when) => {
+  withApacheQuotas()
   await using world = await World.start({ enforceQuota: true })
   const error = vi.fn()
   const zk = await world.client({ logger: { ...silentLogger, error } })
@@ -152,6 +154,7 @@ test.each(['before', 'after'])('jobs that cannot move at a byte quota do not fil
 })
 
 test('jobs that cannot move at a byte quota wait behind the others, and so leave them the rate', async () => {
+  withApacheQuotas()
   await using world = await World.start({ enforceQuota: true })
   const zk = await world.client({ logger: silentLogger })
   await zk.create('/app')
@@ -174,6 +177,7 @@ test('jobs that cannot move at a byte quota wait behind the others, and so leave
 })
 
 test('if running jobs use the last nodes of a quota, an operator learns what helps', async () => {
+  withApacheQuotas()
   await using world = await World.start({ enforceQuota: true })
   const zk = await world.client({ logger: silentLogger })
   await zk.create('/app')
