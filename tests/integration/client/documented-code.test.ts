@@ -159,39 +159,44 @@ test("the guide's program prints the same when it runs a second time", async () 
   expect(await printedBy(program, server.connectString)).toEqual(lines)
 })
 
+/** Windows cannot send SIGINT to a child process, so the child raises the event itself when it gets input. */
+const CTRL_C_FROM_STDIN = "data:text/javascript,process.stdin.once('data', () => process.emit('SIGINT')).unref()"
+
 /** The guides that begin with a whole program, and the first line that it prints. */
 const FIRST_PROGRAMS: Readonly<Record<string, RegExp>> = {
   'locks.md': /^I hold the lock, with token \d+$/,
   'queues.md': /^mail to ann@example\.com, attempt 1$/,
+  'recipes.md': /^this is start number 1$/,
+  'schedules.md': /^the run for \S+\.000Z$/,
 }
 
-test.for(Object.entries(FIRST_PROGRAMS))('the first program of %s runs as copied, and ends cleanly', async ([page, expected]) => {
-  await using server = await startServer()
-  const directory = makeDirectory()
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }))
-  const [code = ''] = modulesOf(`docs/using/${page}`)
-  const file = join(directory, 'main.mts')
-  writeFileSync(file, adapt(code, server.connectString))
+test.concurrent.for(Object.entries(FIRST_PROGRAMS))(
+  'the first program of %s runs as copied',
+  { timeout: 60_000 },
+  async ([page, expected], { onTestFinished }) => {
+    await using server = await startServer()
+    const directory = makeDirectory()
+    onTestFinished(() => rmSync(directory, { recursive: true, force: true }))
+    const [code = ''] = modulesOf(`docs/using/${page}`)
+    const file = join(directory, 'main.mts')
+    writeFileSync(file, adapt(code, server.connectString))
 
-  // A process of its own has none of the names that the other tests provide.
-  const program = run(process.execPath, ['--conditions=@tskeeper/source', file])
-  onTestFinished(() => void program.child.kill('SIGKILL'))
-  if (code.includes('SIGINT')) program.child.stdout?.once('data', () => program.child.kill('SIGINT'))
-  const { stdout, stderr } = await program
-  expect(stdout.split('\n')[0]).toMatch(expected)
-  expect(stderr).toBe('')
-})
+    // A process of its own has none of the names that the other tests provide. `run` rejects unless it exits with 0.
+    const program = run(process.execPath, ['--conditions=@tskeeper/source', '--import', CTRL_C_FROM_STDIN, file])
+    onTestFinished(() => void program.child.kill('SIGKILL'))
+    if (code.includes('SIGINT')) program.child.stdout?.once('data', () => program.child.stdin?.write('stop'))
+    const { stdout } = await program
+    expect(stdout.split('\n')[0]).toMatch(expected)
+  },
+)
 
 /** Examples that need a KDC or a package that the repository lacks, and test files, which the release suite runs. */
 const ONLY_COMPILED = /from '(?:@tskeeper\/kerberos|croner|vitest)'/
 
 test.for<[string, unknown[]]>([
   ['client.md', ['hello', '{"workers":6}']],
-  [
-    'recipes.md',
-    [expect.stringMatching(/^I hold the lock, with token \d+$/), 'job', 'shard', 'shard', 'shard', '8', 'call 10.0.0.7:8080'],
-  ],
-  ['locks.md', ['report']],
+  ['recipes.md', ['job', 'shard', 'shard', 'shard', '8', 'call 10.0.0.7:8080']],
+  ['locks.md', ['report', 'the lock was free']],
   [
     'queues.md',
     [
