@@ -13,6 +13,10 @@ master, primary > leader
 program, application, app
 instance, process > program, worker
 job, task
+background job, background worker > job queue
+singleton, single instance > leader election
+daily, hourly, nightly, weekly > schedule, cron
+per second, per minute, per hour > rate limit, limit a queue
 consumer > worker
 lock, mutex, mutual exclusion
 acquire, obtain > take

@@ -53,6 +53,10 @@ test.each([
   ['kuber', 'Kubernetes'],
   ['kuberentes', 'Kubernetes'],
   ['how to elect', 'election'],
+  ['singleton', 'leader election'],
+  ['daily', 'schedules'],
+  ['per minute', 'Limit a queue'],
+  ['background workers', 'job queues'],
 ])('"%s" finds "%s"', (query, text) => {
   expect(find(query, { other: 'How to|use the network', wanted: `|${text}` })).toEqual(['wanted'])
 })

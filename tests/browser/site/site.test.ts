@@ -151,6 +151,18 @@ test.each([
       .toContain(section)
 })
 
+test.each([
+  ['jobs per minute', 'queues.html#limit-a-queue'],
+  ['daily job', 'schedules.html'],
+  ['background jobs', 'queues.html'],
+  ['singleton', 'recipes.html#leader-election'],
+])('a search for "%s" finds %s', async (question, place) => {
+  await using page = await browser.newPage()
+  const search = await openSearch(page)
+  const hits = (await search(question)).map(({ href }) => href)
+  expect(hits).toContainEqual(expect.stringContaining(`docs/using/${place}`))
+})
+
 test.each(['light', 'dark'] as const)(
   'in the %s scheme, text and every colour of code have enough contrast',
   async (colorScheme) => {
