@@ -32,6 +32,7 @@ const EVIDENCE_WAIT_MS = 2_000
 /** A lease that is backed by one ephemeral node. */
 export class NodeLease implements InnerLease {
   readonly #node: ContenderNode
+  readonly #onGone: (() => void) | undefined
   readonly #fencingToken: bigint
   readonly #checkSession = (): void => this.#noteSessionStatus()
   readonly #loss = new LeaseLossSignal(this.#checkSession)
@@ -58,8 +59,12 @@ export class NodeLease implements InnerLease {
     )
   }
 
-  /** Holds a node that no other blocks. The signal starts out aborted if the session may have expired. */
-  constructor(node: ContenderNode, fencingToken: bigint = node.czxid) {
+  /**
+   * Holds a node that no other blocks. The signal starts out aborted if the session may have expired. `onGone` is called if the watch finds
+   * that another client has deleted the node.
+   */
+  constructor(node: ContenderNode, fencingToken: bigint = node.czxid, onGone?: () => void) {
+    this.#onGone = onGone
     this.#node = node
     this.#fencingToken = fencingToken
     this.#updateMonitoring()
@@ -215,6 +220,7 @@ export class NodeLease implements InnerLease {
         if (this.isOver) return
         this.noteDeleted()
         this.#lose(gone(path))
+        this.#onGone?.()
       }
     }
   }

@@ -202,15 +202,27 @@ export async function pinOrWarn(...[zk, path, ...rest]: Parameters<typeof pinCon
 async function ensureRoot(zk: ZooKeeper, acl: readonly Acl[], signal: AbortSignal | null): Promise<void> {
   if ((await retryAcrossSessions(zk, signal, () => zk.exists('/'))) !== null) return
   const { parent } = zk
-  if (parent === null) {
-    const advice = "correct the connect string, or create the node with zk.create('/', '', { withParents: true })"
-    throw new ZooKeeperError('NO_NODE', `the client's root ${zk.chroot} does not exist: ${advice}`, { path: '/' })
-  }
+  if (parent === null) throw missingRootError(zk)
   const path = zk.chroot.slice(parent.chroot.length)
   if (path === '') return ensureRoot(parent, acl, signal)
   await createInDirectory(parent, parentPathOf(path), acl, signal, () =>
     retryAcrossSessions(zk, signal, () => createPersistentDirectory(parent, path, acl)),
   )
+}
+
+/** Rejects if the connect string's chroot is missing. It may be a typo, and no recipe creates it, so waiting for a node would never end. */
+export async function checkRootExists(zk: ZooKeeper, signal: AbortSignal): Promise<void> {
+  if (zk.parent !== null) return await checkRootExists(zk.parent, signal)
+  if (zk.chroot === '') return
+  const stat = await retryAcrossSessions(zk, signal, () => zk.exists('/')).catch((error: unknown) =>
+    isZooKeeperError(error, 'NO_AUTH') ? 'unreadable' : Promise.reject(error),
+  )
+  if (stat === null) throw missingRootError(zk)
+}
+
+function missingRootError(zk: ZooKeeper): ZooKeeperError {
+  const advice = "correct the connect string, or create the node with zk.create('/', '', { withParents: true })"
+  return new ZooKeeperError('NO_NODE', `the client's root ${zk.chroot} does not exist: ${advice}`, { path: '/' })
 }
 
 /**

@@ -20,8 +20,8 @@ import { QueueLimiter } from './queue-limits.ts'
 import type { QueuePaths } from './queue-paths.ts'
 import { QueuePause } from './queue-pause.ts'
 import { Acknowledgements } from './take/acknowledgements.ts'
+import { ClaimsDirectory } from './take/claims-directory.ts'
 import { JobClaims } from './take/job-claims.ts'
-import { QueueDirectories } from './take/queue-directories.ts'
 import type { SourceQueue } from './take/source-queue.ts'
 import { ONE_SLOT, TakeLoop } from './take/take-loop.ts'
 import type { WorkerSlots } from './take/take-states.ts'
@@ -125,7 +125,7 @@ export class JobQueue<T = NoCodec> {
       limits: this.limits,
       terms: new WorkerTerms(zk, isRankTime),
       acknowledgements: new Acknowledgements(zk),
-      directories: new QueueDirectories(this.home, this.#acl),
+      claimsDirectory: new ClaimsDirectory(this.home, this.#acl),
     }
     this.#claims = new JobClaims(source)
     this.#transactions = new ClaimTransactions(source, this.#claims)

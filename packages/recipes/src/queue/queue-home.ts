@@ -17,6 +17,7 @@ import { QueuePaths } from './queue-paths.ts'
 import type { SettingWatch } from './queue-setting.ts'
 import { ServerSupport } from './server-support.ts'
 import { RiskyJobs } from './take/crash-isolation.ts'
+import { CreationWatch } from './take/creation-watch.ts'
 
 /** A client keeps the states of at least this many queues, also while it does not use them. */
 const QUEUES_KEPT = 64
@@ -86,7 +87,9 @@ export class ClientState {
 }
 
 export class QueueState {
-  /** The creations of the queue's directories that are in progress, by their names and ACLs. */
+  /** The calls that wait for a producer to create the directory of jobs. */
+  readonly creationWatch: CreationWatch = new CreationWatch()
+  /** The creations of the directory of claims that are in progress, by their ACLs. */
   readonly creations: Map<string, Promise<unknown>> = new Map()
   /** The calls that wait at the member. It has one wait queue for delay queues, and one for the other kinds. */
   readonly waitingByTime: WaitingCalls = new WaitingCalls()
@@ -109,7 +112,7 @@ export class QueueState {
 
   /** Whether a new state would do as well. */
   get isUnused(): boolean {
-    const parts = [this.waitingByTime, this.waitingByPriority, this.backlog]
+    const parts = [this.creationWatch, this.waitingByTime, this.waitingByPriority, this.backlog]
     const counts = [this.creations.size, this.settings.size, this.wantedCount, this.unmarkedClaims.size, this.attachedPutCount]
     return parts.every((part) => part.isUnused) && counts.every((count) => count === 0)
   }

@@ -35,7 +35,6 @@ import { unlessAborted } from '../session/cancellation.ts'
 import { backOffUntilConnected, isSessionExpiredError, isTransientError, retryAcrossSessions } from '../session/retry.ts'
 import { watchChildren } from '../session/shared-watch.ts'
 import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
-import { refuseParentOfQueues } from './parent-of-queues.ts'
 import type { QueueHome } from './queue-home.ts'
 import { missingQueueError, type SettingWatch, settingAcl, watchSetting } from './queue-setting.ts'
 import { withFreedQuota } from './quota-reserve.ts'
@@ -265,7 +264,6 @@ export class QueueLimiter {
       // After a lost reply, another client may have changed or removed these limits. Writing them again would undo that.
       if (lost && (lost.mzxid !== node?.stat.mzxid || (node === null && !(await lost.write.isDirectoryUnchanged(signal)))))
         throw lost.write.error()
-      if (change.runningMax || change.rate) await refuseParentOfQueues(zk, this.#queue, 'limited', signal)
       const operations = this.#replacement(node, text, mayWrite, acl)
       if (text === null && hasAdmissions) operations.push({ type: 'delete', path: this.#admissions })
       // Create the admissions at once, because workers may find no quota left for them. With a hidden ACL, the first worker

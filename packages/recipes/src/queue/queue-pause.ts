@@ -8,7 +8,6 @@ import { createPersistentAtMostOnce } from '../nodes/persistent.ts'
 import { settlesWithin, unlessAborted } from '../session/cancellation.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
-import { refuseParentOfQueues } from './parent-of-queues.ts'
 import type { QueueHome } from './queue-home.ts'
 import { missingQueueError, type SettingWatch, settingAcl, watchSetting } from './queue-setting.ts'
 import { withFreedQuota } from './quota-reserve.ts'
@@ -33,7 +32,6 @@ export class QueuePause {
 
   async begin(durationMs: number | null, signal: AbortSignal): Promise<void> {
     if (durationMs !== null && durationMs <= 0) return
-    await refuseParentOfQueues(this.#zk, this.#queue, 'paused', signal)
     await WriteOutcomeTracker.reported(durationMs === null ? this.#path : this.#timed.path, (changes) =>
       withFreedQuota(this.#zk, this.#queue, 'store its pause', { signal }, () =>
         durationMs === null ? this.#create(changes, signal) : this.#timed.extend(Math.ceil(durationMs), changes, signal),

@@ -63,7 +63,7 @@ export interface TakeSide {
    * As between clients, a simultaneous call may get a later job while a cancelled one gives the first back.
    */
   take(options?: WaitOptions): Promise<TakenEntry>
-  /** Takes the first job, or gives null if none is available now. */
+  /** Takes the first job, or gives null if none is available now. It sees each job whose `put` has resolved, on any client. */
   poll(options?: PollOptions): Promise<TakenEntry | null>
   /** Returns the number of jobs, including those being worked on and those that wait for a retry. */
   size(options?: PollOptions): Promise<number>
@@ -303,7 +303,7 @@ abstract class Queue<T> implements TakeSide {
    * or are being claimed finish. `put`, `cancel` and the queue `failed` go on. Does nothing if the queue is paused.
    *
    * With `durationMs`, the pause ends by itself, by the servers' clock. It never shortens a longer one, or ends one without a duration.
-   * kazoo ignores both kinds. The call refuses a path that is no queue, but a parent of queues.
+   * kazoo ignores both kinds. A pause concerns one queue, and not the queues below it.
    *
    * A pause is a node, so it needs the permission `create` on `<path>`, and a timed one also `delete` and `read`. The node gets
    * the option `acl`, or else the ACL of `<path>` or its nearest ancestor. If this client cannot copy that ACL, the node is read-only for
@@ -335,7 +335,7 @@ abstract class Queue<T> implements TakeSide {
   /**
    * Limits the running jobs or the rate of the queue, for all workers together and across restarts. A limit that is left out stays as it
    * is, and null removes it. Workers wait before they claim a job, so a waiting job uses no slot, time limit or attempt. `poll` gives null
-   * at a limit. Jobs that run or are being claimed finish. Like `pause`, the call refuses to limit a parent of queues.
+   * at a limit. Jobs that run or are being claimed finish.
    *
    * `runningMax` counts claims, so a dead worker's jobs count until its session expires. `rate` counts claims in any window by the servers'
    * clock, from the moment it is set, so leave headroom below a provider's limit. A step of that clock may add or cost one window. kazoo's
@@ -412,9 +412,10 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * **Full queues.** Each claim is a node, so under a hard quota producers leave the last three nodes free, and workers can drain the
  * queue. The manual's "Edge cases of the guarantees" has the exceptions, and the permissions that producers need for this.
  *
- * **Traffic.** A worker asks the leader for as many jobs as it has free slots, up to 64. Idle workers only create a missing `entries`:
- * their server wakes as many as there is work for, and they look again three times per session timeout. Servers also answer counts, pages
- * and lookups, so a client's traffic and memory do not grow with the backlog, which is tested up to a million jobs.
+ * **Traffic.** A worker asks the leader for as many jobs as it has free slots, up to 64. After waiting for 100 ms, it starts with one job
+ * again, so that idle workers share a burst. Waiting creates no queue. The server wakes as many workers as there is work for, and they
+ * look again three times per session timeout. Servers also answer counts, pages and lookups, so a client's traffic and memory do not grow
+ * with the backlog, which is tested up to a million jobs.
  *
  * With Apache's servers, clients use a fallback with the same guarantees. Workers then claim in turns, about one batch
  * in three round trips however many they are, so raise `concurrency`. Each client lists and watches the backlog, unless it only puts

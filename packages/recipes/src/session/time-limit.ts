@@ -5,8 +5,8 @@ import { type Rule, rules } from '../argument-rules.ts'
 import { cancellationOf, jobHandlerSignals, unlessAborted } from './cancellation.ts'
 import { combineAbortSignals, isCausedByAbort } from './lease-loss-signal.ts'
 
-/** The time that a handler gets to clean up after its time limit. */
-const GRACE_MS = 2_000
+/** The time that a handler gets to react to an aborted signal. */
+export const GRACE_MS = 2_000
 
 export const TIME_LIMIT_RULE: Rule = rules.numeric(rules.duration(rules.number('a number of milliseconds above 0', 1)))
 

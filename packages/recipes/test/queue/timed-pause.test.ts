@@ -120,32 +120,18 @@ test('a duration must be a number of milliseconds up to a year', async () => {
     })
 })
 
-test.each(['/hooks/acme', '/hooks/eu/acme', '/hooks/entries'])(
-  'a parent of the queue %s takes no pause or limit',
-  async (path) => {
-    await using world = await World.start()
-    const zk = await world.client()
-    await new FifoQueue(zk, path).put('job')
-    const parent = new FifoQueue(zk, '/hooks')
-    const refusal = { code: 'BAD_ARGUMENTS', message: expect.stringContaining(`a parent of queues such as ${path},`) }
-    await expect(parent.pause()).rejects.toMatchObject(refusal)
-    await expect(parent.pause({ durationMs: 5 })).rejects.toMatchObject(refusal)
-    await expect(parent.setLimits({ runningMax: 2 })).rejects.toMatchObject(refusal)
-    await zk.create('/hooks/_tskeeper_paused')
-    await zk.create('/hooks/_tskeeper_limits', '{"runningMax":2,"rate":{"count":1,"windowMs":1}}')
-    await parent.resume()
-    await parent.setLimits({ rate: null })
-    await parent.setLimits({ runningMax: null })
-    expect(await zk.children('/hooks')).toEqual([path.split('/')[2]])
-  },
-)
-
-test('a queue with queues below it, one with only failed jobs, and one that may not be read are not refused', async () => {
-  await using world = await World.start({})
+test('an empty queue with a queue below it takes a pause and limits, which do not concern the other', async () => {
+  await using world = await World.start()
   const zk = await world.client()
-  for (const path of ['/both', '/both/urgent', '/dead/failed', '/hidden/below']) await new FifoQueue(zk, path).put('job')
-  await zk.setAcl('/hidden', [{ perms: Perm.all & ~Perm.read, scheme: 'world', id: 'anyone' }])
-  for (const path of ['/both', '/dead', '/hidden', '/unused']) await new FifoQueue(zk, path).pause()
-  for (const path of ['/both', '/dead', '/unused']) await new FifoQueue(zk, path).setLimits({ runningMax: 1 })
-  expect(await new FifoQueue(zk, '/both').limits()).toMatchObject({ runningMax: 1 })
+  const below = new FifoQueue(zk, '/hooks/acme')
+  await below.put('job')
+  const queue = new FifoQueue(zk, '/hooks')
+  await queue.pause()
+  await queue.pause({ durationMs: 60_000 })
+  await queue.setLimits({ runningMax: 2 })
+  expect([await queue.isPaused(), await queue.limits()]).toEqual([true, { runningMax: 2, rate: null }])
+  expect(await below.poll()).not.toBeNull()
+  await queue.resume()
+  await queue.setLimits({ runningMax: null })
+  expect(await zk.children('/hooks')).toEqual(['acme'])
 })

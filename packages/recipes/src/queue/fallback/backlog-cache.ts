@@ -54,6 +54,8 @@ export class BacklogState {
   view: QueueView | null = null
   /** When the client first saw each job of its last listing, unless the view knows. That stands for the ctime, which no listing shows. */
   seenMs: ReadonlyMap<string, number> = new Map()
+  /** Whether the last listing found no directory of jobs. */
+  isMissing = false
   readonly jobs: SharedRead<JobListing> = new SharedRead()
   readonly jobsAndClaims: SharedRead<QueueListing> = new SharedRead()
 
@@ -99,9 +101,17 @@ const WITHOUT_RETRY = { retry: retries.none }
 /** The jobs of a queue, at least as new as the call. They change with later calls, so use them before the next `await`. */
 export async function readBacklog(queue: ListedQueue, signal: AbortSignal | null): Promise<JobListing> {
   const { backlog } = queue.shared
-  if (backlog.view !== null) return await unlessAborted(signal, backlog.view.read())
-  const list = async (): Promise<JobListing> =>
-    backlogOf(queue, (await childrenOrNull(queue.zk, queue.paths.entries, signal)) ?? [])
+  const { view } = backlog
+  if (view !== null) {
+    const jobs = await unlessAborted(signal, view.read())
+    backlog.isMissing = view.isMissing
+    return jobs
+  }
+  const list = async (): Promise<JobListing> => {
+    const names = await childrenOrNull(queue.zk, queue.paths.entries, signal)
+    backlog.isMissing = names === null
+    return backlogOf(queue, names ?? [])
+  }
   return await backlog.jobs.run(signal, list, () => readBacklog(queue, null))
 }
 
@@ -136,6 +146,7 @@ export async function watchBacklog(
     return { value: await unlessAborted(signal, view.read()), changed, mayMissChanges: true }
   }
   const list = await watchChildren(queue.zk, queue.paths.entries, signal)
+  queue.shared.backlog.isMissing = list === null
   if (list === null) return null
   const value = backlogOf(queue, list.value)
   // If `backlogOf` has just created a `QueueView`, report a change at once. On Apache's servers before 3.9, the view's persistent watch
@@ -186,6 +197,8 @@ class QueueView {
   #stat: Stat | null | undefined
   #events: WatchEvent[] = []
   isUsed = true
+  /** Whether the last listing found no directory. Its deletion always leads to a listing. */
+  isMissing = false
   /** The update that is under way, and the one that later callers share. */
   #updating: Promise<unknown> | null = null
   #next: Promise<JobListing> | null = null
@@ -263,6 +276,7 @@ class QueueView {
 
   #load(names: readonly string[], stat: Stat | null): void {
     const nowMs = this.#zk.runtime.clock.nowMs()
+    this.isMissing = stat === null
     this.#backlog.setEntries(names, () => nowMs)
     this.#takeEventsUntil(stat)
     if (this.#watch !== null) this.#stat = stat

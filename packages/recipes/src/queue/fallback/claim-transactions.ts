@@ -14,7 +14,7 @@ import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { loggerOf } from '@tskeeper/client/internal/warning-logger'
 import * as layouts from '@tskeeper/protocol/layouts'
 import * as queues from '@tskeeper/protocol/queues'
-import { ensureDirectory, readNode } from '../../nodes/directory.ts'
+import { readNode } from '../../nodes/directory.ts'
 import { EventLoopTurn, unlessAborted } from '../../session/cancellation.ts'
 import { backOffUntilConnected, isQuotaOrMemoryError, isTransientError } from '../../session/retry.ts'
 import { nodeQuotaAboveReserve, QUOTA_RECHECK_MS, remainingNodeQuota, withFreedQuota } from '../quota-reserve.ts'
@@ -173,8 +173,9 @@ export class ClaimTransactions {
           this.#warnUncounted(batch.candidates[0].path, error)
         } else if (!isLostRace) throw error
         else if (mayHaveClaimed) return await this.#claims.hold(batch, isCounted)
-        else if (isAtClaim && isMissing) await ensureDirectory(this.#zk, paths.claims, this.#queue.acl, null)
-        else return
+        else if (isAtClaim && isMissing) {
+          if (!(await this.#queue.claimsDirectory.create(null))) return
+        } else return
         continue
       }
       this.#winCount += 1

@@ -3,13 +3,14 @@
 // A worker without rivals lists the queue and claims its first jobs. Idle workers, and those that have lost a race, take turns in a wait
 // queue. Only the first one claims, and the transaction with its claims also deletes its node.
 
+import type { ZooKeeper } from '@tskeeper/client'
 import { recheckIntervalMs } from '../../session/background-loop.ts'
 import { settlesWithin, unlessAborted } from '../../session/cancellation.ts'
 import { watchChildren } from '../../session/shared-watch.ts'
 import { isQuotaNearlyFull } from '../quota-reserve.ts'
 import { interruptionsOf } from '../take/attempts.ts'
 import type { SourceQueue } from '../take/source-queue.ts'
-import type { Step, WorkerSlots } from '../take/take-states.ts'
+import { type FallbackState, REST_MS, type Step, type WorkerSlots } from '../take/take-states.ts'
 import { listingOf, type QueueListing, readListing, watchBacklog } from './backlog-cache.ts'
 import type { ClaimTransactions } from './claim-transactions.ts'
 import { ClientWaitQueue, type Waiter } from './client-wait-queue.ts'
@@ -35,15 +36,18 @@ export class ListingRoute {
   }
 
   async step(
-    state: 'alone' | 'idle' | 'taking turns' | 'paused',
+    state: FallbackState,
     slots: WorkerSlots,
     listing: Promise<QueueListing> | null,
     signal: AbortSignal,
   ): Promise<Step> {
-    if (state === 'paused') return await this.#queue.pause.untilOver(signal).then(() => ({ finding: 'again' }))
-    return await (state === 'alone'
-      ? this.#named.claim(this.#chooser(listing, signal), slots, null, signal)
-      : this.#takeTurn(slots, state === 'taking turns', signal))
+    if (state === 'paused') {
+      await this.#queue.pause.untilOver(signal)
+      return { finding: 'again' }
+    }
+    if (state !== 'alone') return await this.#takeTurn(slots, state === 'taking turns', signal)
+    const step = await this.#named.claim(this.#chooser(listing, signal), slots, null, signal)
+    return step.finding === 'none' && this.#queue.home.shared.backlog.isMissing ? { finding: 'missing' } : step
   }
 
   list(signal: AbortSignal): Promise<QueueListing> {
@@ -58,7 +62,9 @@ export class ListingRoute {
     // Near a quota, the node would use what other workers need for their claims.
     if (isQuotaNearlyFull(await unlessAborted(signal, this.#transactions.remainingQuota()))) return { finding: 'no space' }
     using waiter = await this.#waitQueue.join(this.#queue.acl, signal)
-    const probe = new JobProbe(this.#queue, waiter, signal)
+    const lull = new Lull(this.#queue.home.zk, slots)
+    if (!isWorkPending) lull.begin()
+    const probe = new JobProbe(this.#queue, waiter, signal, () => lull.begin())
     let listing: Promise<QueueListing> | null = null
     let isBusy = isWorkPending
     let hasRivals = waiter.followsOthers
@@ -67,10 +73,12 @@ export class ListingRoute {
       if (place === null) return { finding: 'again' }
       hasRivals ||= place.ahead.length + place.behind.length > 0
       if (place.ahead.length === 0) {
+        lull.restIfLong()
         const early = listing && (await this.#named.claim(this.#chooser(listing, signal), slots, waiter, signal))
-        const step = early === null || early.finding === 'none' ? await this.#claimAsFirst(slots, waiter, signal) : early
+        const step = early === null || early.finding === 'none' ? await this.#claimAsFirst(slots, waiter, lull, signal) : early
         // While several workers share a backlog, a claim outside the wait queue would only collide with theirs.
-        return step.finding === 'free' && hasRivals ? { ...step, finding: 'rivals' } : step
+        // After a rest, others may have joined unseen.
+        return step.finding === 'free' && (hasRivals || lull.wasRest) ? { ...step, finding: 'rivals' } : step
       }
       await waiter.waitBehind(place.ahead, probe, isBusy, signal)
       isBusy = true
@@ -80,27 +88,29 @@ export class ListingRoute {
   }
 
   /** Watches the queue as the first waiter, until it has tried to claim. */
-  async #claimAsFirst(slots: WorkerSlots, waiter: Waiter, signal: AbortSignal): Promise<NamedStep> {
-    const { home, directories } = this.#queue
+  async #claimAsFirst(slots: WorkerSlots, waiter: Waiter, lull: Lull, signal: AbortSignal): Promise<NamedStep> {
+    const { home } = this.#queue
     const { zk, paths } = home
     while (!waiter.isGone) {
-      const [claims, entries] = await Promise.all([watchChildren(zk, paths.claims, signal), watchBacklog(home, signal)])
-      if (claims === null) await directories.create(paths.claims, signal)
-      if (entries === null) await directories.create(paths.entries, signal)
-      if (claims === null || entries === null) continue
-      const step = await this.#named.claim(this.#chooser(listingOf(entries.value, claims.value), signal), slots, waiter, signal)
+      const [claims, jobs] = await Promise.all([watchChildren(zk, paths.claims, signal), watchBacklog(home, signal)])
+      if (jobs === null) return { finding: 'missing' }
+      const listing = listingOf(jobs.value, claims?.value ?? null)
+      lull.restIfLong()
+      const step = await this.#named.claim(this.#chooser(listing, signal), slots, waiter, signal)
       if (step.finding !== 'none') return step
-      const waitMs = Math.min(step.delayMs ?? 0, entries.mayMissChanges ? recheckIntervalMs(zk) : Number.POSITIVE_INFINITY)
+      lull.begin()
+      const waitMs = Math.min(step.delayMs ?? 0, jobs.mayMissChanges ? recheckIntervalMs(zk) : Number.POSITIVE_INFINITY)
       const delayMs = Number.isFinite(waitMs) ? Math.min(RECHECK_MS, Math.max(1, waitMs)) : waitMs
-      // While a limit is reached, new jobs change nothing.
-      await settlesWithin(zk, delayMs, step.changed ? [step.changed] : [claims.changed, entries.changed], signal)
+      // Without claims, no job can be released. While a limit is reached, new jobs change nothing.
+      const changes = claims === null ? [jobs.changed] : [claims.changed, jobs.changed]
+      await settlesWithin(zk, delayMs, step.changed ? [step.changed] : changes, signal)
     }
     return { finding: 'again' }
   }
 
   /** The first choice uses the listing `first`, if there is one. */
   #chooser(first: QueueListing | Promise<QueueListing> | null, signal: AbortSignal): Chooser {
-    const { home, directories } = this.#queue
+    const { home, claimsDirectory } = this.#queue
     const known = this.#interruptions
     let given = first
     return async (terms) => {
@@ -112,9 +122,9 @@ export class ListingRoute {
       for (;;) {
         const choice = chooseFromListing(this.#queue, listing, terms, ({ name }) => known.get(name) ?? 0)
         for (const name of known.keys()) if (!jobs.has(name) || jobs.isClaimed(name)) known.delete(name)
-        if (choice.jobs.length > 0 && claims === null && read.size === 0) await directories.prepareClaims(signal)
+        if (choice.jobs.length > 0 && claims === null && read.size === 0) await claimsDirectory.prepare(signal)
         // A later call may see the directory before the call that creates it has its reply, and must not overtake that one.
-        else if (directories.prepared !== null) await unlessAborted(signal, directories.prepared)
+        else if (claimsDirectory.prepared !== null) await unlessAborted(signal, claimsDirectory.prepared)
         const unread = terms.attemptsMax === 0 ? [] : choice.jobs.map(({ name }) => name).filter((name) => !read.has(name))
         if (unread.length === 0) return choice
         const counts = await Promise.all(unread.map((name) => interruptionsOf(home, name, signal)))
@@ -126,5 +136,28 @@ export class ListingRoute {
         }
       }
     }
+  }
+}
+
+/** The time for which a waiter has known of no work. A wait for its turn during a backlog does not count, because then batches matter most. */
+class Lull {
+  wasRest = false
+  readonly #zk: ZooKeeper
+  readonly #slots: WorkerSlots
+  #beganMs = Number.POSITIVE_INFINITY
+
+  constructor(zk: ZooKeeper, slots: WorkerSlots) {
+    this.#zk = zk
+    this.#slots = slots
+  }
+
+  begin(): void {
+    this.#beganMs = Math.min(this.#beganMs, this.#zk.runtime.clock.monotonicMs())
+  }
+
+  restIfLong(): void {
+    if (this.#slots.rest === undefined || this.#zk.runtime.clock.monotonicMs() - this.#beganMs < REST_MS) return
+    this.#slots.rest()
+    this.wasRest = true
   }
 }

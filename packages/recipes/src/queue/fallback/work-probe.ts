@@ -40,6 +40,7 @@ export class JobProbe implements WorkProbe {
   readonly #queue: SourceQueue
   readonly #waiter: Waiter
   readonly #signal: AbortSignal
+  readonly #onNoWork: () => void
   /** The number of jobs minus claims at the last listing, counted over the existing nodes and over all nodes ever created. */
   #balances = ''
   /** Until when no job is due, unless the balances change. */
@@ -51,16 +52,19 @@ export class JobProbe implements WorkProbe {
   /** If the limits admitted no claim when last asked: until when, on the monotonic clock. A change sets the time to 0. */
   #refusal: { untilMs: number } | null = null
 
-  constructor(queue: SourceQueue, waiter: Waiter, signal: AbortSignal) {
+  constructor(queue: SourceQueue, waiter: Waiter, signal: AbortSignal, onNoWork: () => void) {
+    this.#onNoWork = onNoWork
     this.#queue = queue
     this.#waiter = waiter
     this.#signal = signal
   }
 
   /** Reports no work on an error, so that a temporarily revoked permission fails only the worker at the head of the wait queue. */
-  hasWork(): Promise<boolean> {
+  async hasWork(): Promise<boolean> {
     this.#isQuiet = false
-    return this.#poll().catch(() => false)
+    const hasWork = await this.#poll().catch(() => false)
+    if (!hasWork) this.#onNoWork()
+    return hasWork
   }
 
   async untilWorkIsPossible(left: Promise<void>): Promise<boolean> {
@@ -87,7 +91,7 @@ export class JobProbe implements WorkProbe {
     const statOf = async (directory: string) =>
       (await retryInSession(zk, signal, () => zk.exists(directory))) ?? { numChildren: 0, cversion: 0 }
     const entries = await statOf(paths.entries)
-    this.#isQuiet = entries.numChildren === 0 && entries.cversion === (this.#cversion ?? entries.cversion)
+    this.#isQuiet = entries.numChildren === 0 && entries.cversion === this.#cversion
     this.#cversion = entries.cversion
     if (entries.numChildren === 0) {
       this.#dueMs = 0

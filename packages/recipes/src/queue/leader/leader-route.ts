@@ -6,7 +6,7 @@ import type * as queues from '@tskeeper/protocol/queues'
 import { recheckIntervalMs } from '../../session/background-loop.ts'
 import type { JobClaims } from '../take/job-claims.ts'
 import type { SourceQueue } from '../take/source-queue.ts'
-import type { Finding, Step, WorkerSlots } from '../take/take-states.ts'
+import { type Finding, REST_MS, type Step, type WorkerSlots } from '../take/take-states.ts'
 import { LeaderClaims } from './leader-claims.ts'
 import type { LookOutcome, WaitingCall } from './member-wait-queue.ts'
 
@@ -19,6 +19,8 @@ export class LeaderRoute {
   readonly #leader: LeaderClaims
   /** The member's last answer. */
   #outlook: Outlook | null = null
+  /** How many jobs the last look asked for. */
+  #lookedCount = 0
 
   constructor(queue: SourceQueue, claims: JobClaims) {
     this.#queue = queue
@@ -28,29 +30,37 @@ export class LeaderRoute {
 
   async ask(slots: WorkerSlots, waiting: WaitingCall | null, signal: AbortSignal): Promise<Step> {
     const terms = this.#queue.terms.of(this.#countOf(slots), slots.isolation)
+    this.#lookedCount = terms.count
     waiting?.beforeLook()
     const outlook = await this.#queue.extension.read<Outlook>(
       { kind: 'look', terms, mark: null, waits: waiting !== null },
       signal,
     )
     waiting?.afterLook(outcomeOf(outlook, 0))
-    const finding = this.#note(outlook, slots)
-    return { finding: finding === 'missing' && waiting === null ? 'none' : finding }
+    return { finding: this.#note(outlook, slots) }
   }
 
-  async wait(waiting: WaitingCall | null, signal: AbortSignal): Promise<Step> {
+  async wait(slots: WorkerSlots, waiting: WaitingCall | null, signal: AbortSignal): Promise<Step> {
     const { home, terms } = this.#queue
-    const skippedMs = Math.max(1, terms.nextMs - home.zk.runtime.clock.nowMs())
+    const { clock } = home.zk.runtime
+    const skippedMs = Math.max(1, terms.nextMs - clock.nowMs())
+    // The member wakes workers by the counts of their last looks. So one that has asked for a batch looks again when it is rested.
+    const restMs = this.#lookedCount > 1 ? REST_MS : Number.POSITIVE_INFINITY
     // Look again from time to time, because a change of an ACL wakes nobody.
-    const waker = await waiting?.wait(Math.min(recheckIntervalMs(home.zk), skippedMs), signal)
+    const delayMs = Math.min(recheckIntervalMs(home.zk), skippedMs, restMs)
+    const beganMs = clock.monotonicMs()
+    const waker = await waiting?.wait(delayMs, signal)
+    // A timer may fire a little early.
+    if (waker === null ? delayMs >= REST_MS : clock.monotonicMs() - beganMs >= REST_MS) slots.rest?.()
     return { finding: waker === 'member' ? 'free' : 'again' }
   }
 
   async claim(slots: WorkerSlots, waiting: WaitingCall | null, signal: AbortSignal): Promise<Step> {
-    const { extension, directories } = this.#queue
+    const { extension, claimsDirectory } = this.#queue
     const known = this.#outlook
-    if (known?.hasClaimsDirectory === false) await directories.prepareClaims(signal)
+    if (known?.hasClaimsDirectory === false) await claimsDirectory.prepare(signal)
     const terms = this.#termsOfClaim(slots, known)
+    this.#lookedCount = terms.count
     let outlook: Outlook | null = null
     const look = async (mark: string): Promise<readonly HeldJob[]> => {
       waiting?.beforeLook()

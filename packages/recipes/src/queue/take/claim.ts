@@ -20,6 +20,8 @@ const ENDED: State = { name: 'ended' }
 
 export class Claim {
   readonly node: ContenderNode
+  /** Called when the watch finds that another client has deleted the claim, as `cancel` does. A lost session does not count. */
+  onDeletedByOthers: (() => void) | null = null
   #state: State = HELD
   #lease: NodeLease | null = null
 
@@ -75,7 +77,7 @@ export class Claim {
 
   #leased(): NodeLease {
     if (this.#lease === null) {
-      this.#lease = new NodeLease(this.node)
+      this.#lease = new NodeLease(this.node, this.node.czxid, () => this.onDeletedByOthers?.())
       this.#tellLease(this.#lease)
     }
     return this.#lease

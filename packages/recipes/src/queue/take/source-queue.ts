@@ -6,7 +6,7 @@ import type { QueueHome } from '../queue-home.ts'
 import type { QueueLimiter } from '../queue-limits.ts'
 import type { QueuePause } from '../queue-pause.ts'
 import type { Acknowledgements } from './acknowledgements.ts'
-import type { QueueDirectories } from './queue-directories.ts'
+import type { ClaimsDirectory } from './claims-directory.ts'
 import type { WorkerTerms } from './worker-terms.ts'
 
 /** There is one for each queue object. */
@@ -19,5 +19,5 @@ export interface SourceQueue {
   readonly limits: QueueLimiter
   readonly terms: WorkerTerms
   readonly acknowledgements: Acknowledgements
-  readonly directories: QueueDirectories
+  readonly claimsDirectory: ClaimsDirectory
 }

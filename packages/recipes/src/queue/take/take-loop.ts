@@ -3,15 +3,16 @@
 import type { ZooKeeper } from '@tskeeper/client'
 import { warn } from '@tskeeper/client/internal/warning-logger'
 import * as queues from '@tskeeper/protocol/queues'
+import { checkRootExists } from '../../nodes/directory.ts'
 import { unlessAborted } from '../../session/cancellation.ts'
-import { backOffUntilConnected, untilConnected } from '../../session/retry.ts'
+import { backOffUntilConnected, retryAcrossSessions, untilConnected } from '../../session/retry.ts'
 import type { QueueListing } from '../fallback/backlog-cache.ts'
 import type { ClaimTransactions } from '../fallback/claim-transactions.ts'
 import { ListingRoute } from '../fallback/listing-route.ts'
 import { NamedClaims } from '../fallback/named-claims.ts'
 import { LeaderRoute } from '../leader/leader-route.ts'
 import { WaitingCall } from '../leader/member-wait-queue.ts'
-import { isQuotaNearlyFull, QuotaStandstill } from '../quota-reserve.ts'
+import { QuotaStandstill } from '../quota-reserve.ts'
 import type { JobClaims } from './job-claims.ts'
 import type { SourceQueue } from './source-queue.ts'
 import {
@@ -55,7 +56,6 @@ interface Call {
 export class TakeLoop {
   readonly #zk: ZooKeeper
   readonly #queue: SourceQueue
-  readonly #transactions: ClaimTransactions
   readonly #named: NamedClaims
   readonly #leader: LeaderRoute
   readonly #listing: ListingRoute
@@ -65,7 +65,6 @@ export class TakeLoop {
   constructor(queue: SourceQueue, claims: JobClaims, transactions: ClaimTransactions) {
     this.#zk = queue.home.zk
     this.#queue = queue
-    this.#transactions = transactions
     this.#named = new NamedClaims(queue, claims, transactions)
     this.#leader = new LeaderRoute(queue, claims)
     this.#listing = new ListingRoute(queue, transactions, this.#named)
@@ -100,6 +99,14 @@ export class TakeLoop {
 
   /** Claims a job if one is free. */
   async poll(signal: AbortSignal): Promise<TakenEntry | null> {
+    const job = await this.#pollMember(signal)
+    if (job !== null) return job
+    // The member may lag behind a put that has resolved on another client.
+    await retryAcrossSessions(this.#zk, signal, () => this.#zk.sync(this.#queue.home.paths.entries))
+    return await this.#pollMember(signal)
+  }
+
+  async #pollMember(signal: AbortSignal): Promise<TakenEntry | null> {
     const state = stateOnRoute(null, this.#hasExtension)
     const [job] = await this.#run({
       slots: ONE_SLOT,
@@ -119,7 +126,7 @@ export class TakeLoop {
       const { finding, jobs } = await this.#tryStep(call)
       const next = nextState(call.state, finding, this.#hasExtension)
       if (jobs !== undefined) {
-        this.#queue.directories.noteUsed()
+        this.#queue.claimsDirectory.noteUsed()
         this.#last = { state: next, atMs: this.#zk.runtime.clock.monotonicMs() }
         return jobs
       }
@@ -166,18 +173,19 @@ export class TakeLoop {
   #step(call: Call): Promise<Step> | Step {
     const { slots, waiting, signal } = call
     // The connection may have moved to another kind of server.
-    if (call.state !== 'short of quota') call.state = stateOnRoute(call.state, this.#hasExtension)
+    call.state = stateOnRoute(call.state, this.#hasExtension)
     switch (call.state) {
       case 'short of quota':
         return { finding: 'again' }
-      case 'creating':
-        return this.#create(signal)
+      case 'no queue':
+        waiting?.leave()
+        return this.#untilCreated(slots, signal)
       case 'asking':
         return this.#leader.ask(slots, waiting, signal)
       case 'claiming':
         return this.#leader.claim(slots, waiting, signal)
       case 'waiting':
-        return this.#leader.wait(waiting, signal)
+        return this.#leader.wait(slots, waiting, signal)
       case 'naming':
         return this.#named.claimMembersChoice(slots, signal)
       case 'alone':
@@ -189,16 +197,17 @@ export class TakeLoop {
     }
   }
 
-  async #create(signal: AbortSignal): Promise<Step> {
-    // Near a quota, the directories would use what other workers need for their claims.
-    if (isQuotaNearlyFull(await unlessAborted(signal, this.#transactions.remainingQuota()))) return { finding: 'no space' }
-    await this.#queue.directories.create(this.#queue.home.paths.entries, signal)
+  async #untilCreated(slots: WorkerSlots, signal: AbortSignal): Promise<Step> {
+    const { home } = this.#queue
+    slots.rest?.()
+    await checkRootExists(this.#zk, signal)
+    await home.shared.creationWatch.wait(this.#zk, home.paths.entries, signal)
     return { finding: 'again' }
   }
 
   /** Throws the error unless the call can go on. */
   async #stepAfter(error: unknown, call: Call): Promise<Step> {
-    if (call.signal.aborted) this.#queue.directories.giveUp()
+    if (call.signal.aborted) this.#queue.claimsDirectory.giveUp()
     const finding = findingOf(error, call.state, this.#zk.state !== 'expired')
     if (finding === null) throw error
     const isClaimRefused = finding === 'no space' && !isJoiningState(call.state)

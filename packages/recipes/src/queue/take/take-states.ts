@@ -3,7 +3,6 @@
 //   state            what it does                                              what it watches
 //   asking           asks the member which jobs are free
 //   claiming         lets the leader claim, and asks again in that round trip
-//   creating         creates the directory of jobs, which a wait queue needs
 //   waiting          nothing                                                   its place in the member's wait queue
 //   naming           claims the member's choice by name, as the fallback does
 //
@@ -12,17 +11,22 @@
 //   taking turns     the same while jobs are free, so it is less patient
 //   paused           nothing                                                   the pause
 //
+//   no queue         waits for a producer                                      the missing directory of jobs
 //   short of quota   backs off
 //
-// The first five use the servers' extension for queues, and the next four are the fallback.
+// The first four use the servers' extension for queues, the next four are the fallback, and the last two serve both.
 
 import { isZooKeeperError } from '@tskeeper/client'
 import { isQuotaOrMemoryError, isSessionExpiredError } from '../../session/retry.ts'
 import type { CrashIsolation } from './crash-isolation.ts'
 import type { TakenEntry } from './taken-entry.ts'
 
-export type TakeState = ExtensionState | 'alone' | 'idle' | 'taking turns' | 'paused' | 'short of quota'
-export type ExtensionState = 'asking' | 'claiming' | 'creating' | 'waiting' | 'naming'
+export type TakeState = ExtensionState | FallbackState | 'no queue' | 'short of quota'
+type ExtensionState = 'asking' | 'claiming' | 'waiting' | 'naming'
+export type FallbackState = 'alone' | 'idle' | 'taking turns' | 'paused'
+
+/** A worker that has waited this long for a job is *rested*: see `WorkerSlots.rest`. */
+export const REST_MS = 100
 
 /**
  * What a step has found.
@@ -30,7 +34,7 @@ export type ExtensionState = 'asking' | 'claiming' | 'creating' | 'waiting' | 'n
  *   free        jobs are free, besides any that it has claimed
  *   last        it has claimed jobs, and knows of no others
  *   none        no job may be claimed now
- *   missing     the queue has no directory of jobs, and the call must wait
+ *   missing     the queue has no directory of jobs
  *   deferred    crash isolation holds all due jobs back
  *   rivals      other workers claim by name, too
  *   refused     the servers have refused the leader's claims
@@ -50,24 +54,28 @@ export interface WorkerSlots {
   readonly isolation: CrashIsolation | null
   /** Resolves when the worker may claim a job. Null if it may now. */
   untilFree?(signal: AbortSignal): Promise<void> | null
+  /** Lowers `free` to one. It grows again with each job, so idle workers share a burst of jobs, and busy ones still claim batches. */
+  rest?(): void
 }
 
 const NEXT: Readonly<Record<TakeState, Partial<Record<Finding, TakeState>>>> = {
-  asking: { free: 'claiming', none: 'waiting', missing: 'creating' },
+  asking: { free: 'claiming', none: 'waiting' },
   claiming: { free: 'claiming', none: 'waiting', refused: 'naming' },
-  creating: {},
   waiting: { free: 'claiming' },
   naming: {},
   alone: { none: 'idle', rivals: 'taking turns', paused: 'paused' },
   idle: { rivals: 'taking turns', paused: 'paused' },
   'taking turns': { rivals: 'taking turns', paused: 'paused' },
   paused: {},
+  'no queue': {},
   'short of quota': {},
 }
 
 /** `hasExtension` is whether the servers can claim for this call now, or null if the connection's member has not said so yet. */
 export function nextState(state: TakeState, finding: Finding, hasExtension: boolean | null): TakeState {
-  return finding === 'no space' ? 'short of quota' : stateOnRoute(NEXT[state][finding] ?? null, hasExtension)
+  if (finding === 'no space') return 'short of quota'
+  if (finding === 'missing') return 'no queue'
+  return stateOnRoute(NEXT[state][finding] ?? null, hasExtension)
 }
 
 /** What a step's error means. Null if the call cannot go on. `mayRenew` is whether the client will get a new session. */
@@ -80,21 +88,22 @@ export function findingOf(error: unknown, state: TakeState, mayRenew: boolean): 
 
 /** Whether a call in this state creates nodes in order to wait. Without room for them, it polls instead. */
 export function isJoiningState(state: TakeState): boolean {
-  return state === 'idle' || state === 'taking turns' || state === 'creating'
+  return state === 'idle' || state === 'taking turns'
 }
 
 /** The state itself if the servers still suit it, or else the first state for these servers. */
 export function stateOnRoute(state: TakeState | null, hasExtension: boolean | null): TakeState {
+  if (state === 'no queue' || state === 'short of quota') return state
   if (state === null || hasExtension === null || usesExtension(state) !== hasExtension)
     return hasExtension === false ? 'alone' : 'asking'
   return state
 }
 
-export function usesExtension(state: TakeState): state is ExtensionState {
-  return state === 'asking' || state === 'claiming' || state === 'creating' || state === 'waiting' || state === 'naming'
+function usesExtension(state: TakeState): boolean {
+  return state === 'asking' || state === 'claiming' || state === 'waiting' || state === 'naming'
 }
 
 /** Whether a call stays in this state until the queue changes. `poll` ends there. */
 export function isWaitingState(state: TakeState): boolean {
-  return state === 'waiting' || state === 'idle' || state === 'paused'
+  return state === 'waiting' || state === 'idle' || state === 'paused' || state === 'no queue'
 }

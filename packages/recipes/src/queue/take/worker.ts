@@ -4,7 +4,7 @@
 // session's writes in order, so each slot is free when its claim is applied, and the next handler starts only after the
 // acknowledgement's reply. A worker that must list the queue does so ahead of both, where the listing waits for no fsync.
 
-import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { afterDeadline, isZooKeeperError, type TimerHandle, whenAborted, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import * as checks from '@tskeeper/client/internal/argument-checks'
 import { inspected } from '@tskeeper/client/internal/callback-errors'
 import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
@@ -16,7 +16,7 @@ import { handlerBackoffMs, repeatAcrossSessions } from '../../session/background
 import { Cancellation, pause, settlesWithin, unlessAborted, untilAborted } from '../../session/cancellation.ts'
 import { combineAbortSignals, isCausedByAbort } from '../../session/lease-loss-signal.ts'
 import { isClientTerminated, isQuotaOrMemoryError, isSessionExpiredError } from '../../session/retry.ts'
-import { runWithTimeLimit, TIME_LIMIT_RULE } from '../../session/time-limit.ts'
+import { GRACE_MS, runWithTimeLimit, TIME_LIMIT_RULE } from '../../session/time-limit.ts'
 import type { QueueListing } from '../fallback/backlog-cache.ts'
 import { ClientState } from '../queue-home.ts'
 import { mayBeAtCountQuota } from '../quota-reserve.ts'
@@ -28,7 +28,10 @@ import { FULL_TARGET_MS, logFieldsOf, type TakenEntry } from './taken-entry.ts'
 
 /** One attempt at a job. */
 export interface JobContext extends Pick<TakenEntry, 'id' | 'path' | 'attempt' | 'firstDueMs' | 'fencingToken'> {
-  /** Aborted when the claim is lost, and with `TIMEOUT` when the time is up. A shutdown does not abort it. */
+  /**
+   * Aborted when the claim is lost, and with `TIMEOUT` when the time is up. A shutdown does not abort it. If the job is cancelled and its
+   * handler still runs 2 s later, the handler is abandoned, as after `timeoutMs`.
+   */
   readonly signal: AbortSignal
   /**
    * As `TakenEntry.attachPut`: the job is put exactly once, if and when this one is done. If the queue is full, this job runs again after
@@ -74,6 +77,8 @@ export interface ProcessOptions {
   /**
    * Shuts the worker down, which waits for the running jobs. A job keeps its attempt if it has not started, if its handler throws
    * `GiveBackError`, or if it fails with this signal's reason or an `AbortError`, as `fetch(url, { signal: shutdown })` does.
+   * Some libraries throw errors of their own instead. So any other error within 2 s of the shutdown's start is logged, and keeps the
+   * attempt, too.
    */
   readonly signal?: AbortSignal
 }
@@ -90,6 +95,8 @@ type JobState = 'running' | 'leaving' | 'finishing' | 'returning' | 'held'
 interface Slot {
   readonly job: TakenEntry
   state: JobState
+  /** Set from the deletion of a running job's claim until the handler is abandoned. */
+  abandoning: TimerHandle | null
 }
 
 /** The queue operations and settings that a worker uses. */
@@ -166,6 +173,10 @@ export class Worker<T> implements WorkerSlots {
   #fatal: unknown = null
   /** The maximum number of jobs to start at once. It doubles as long as the handlers do not block the event loop. */
   #startsMax = 1
+  /** How many jobs the worker has got since it last rested. It asks for no more than that at once. */
+  #countSinceRest = Number.POSITIVE_INFINITY
+  /** When the option `signal` was aborted, on the monotonic clock. */
+  #shutdownMs: number | null = null
   /** When the last of the running handlers ended. */
   #idleSinceMs = 0
 
@@ -182,7 +193,11 @@ export class Worker<T> implements WorkerSlots {
 
   get free(): number {
     // Report at least one slot, because a program may lower `concurrency` while the worker waits for a job.
-    return Math.max(1, Math.min(this.#startsMax, this.#freeSlots + this.#counts.leaving))
+    return Math.max(1, Math.min(this.#startsMax, this.#countSinceRest, this.#freeSlots + this.#counts.leaving))
+  }
+
+  rest(): void {
+    this.#countSinceRest = 0
   }
 
   get #freeSlots(): number {
@@ -200,7 +215,11 @@ export class Worker<T> implements WorkerSlots {
     const freeLostSlots = (): void => {
       for (const slot of this.#slots) this.#freeIfSessionMayBeOver(slot)
     }
-    const stops = [this.#zk.on('state', freeLostSlots), this.#zk.on('suspect', freeLostSlots)]
+    const stops = [
+      this.#zk.on('state', freeLostSlots),
+      this.#zk.on('suspect', freeLostSlots),
+      whenAborted(this.#options.signal, () => (this.#shutdownMs = this.#zk.runtime.clock.monotonicMs())),
+    ]
     try {
       await repeatAcrossSessions(this.#zk, stopping.signal, () => this.#startNext(stopping.signal))
     } finally {
@@ -233,13 +252,14 @@ export class Worker<T> implements WorkerSlots {
     const { clock, timers } = this.#zk.runtime
     const beganMs = clock.monotonicMs()
     let turnMs = beganMs
+    this.#countSinceRest += jobs.length
     for (const job of jobs) {
       while (this.#freeSlots <= 0 && this.#counts.leaving > 0) await this.#untilJobEnds()
       if (clock.monotonicMs() - turnMs > BLOCKING_MS) {
         await pause(this.#zk, 1, null)
         turnMs = clock.monotonicMs()
       }
-      void this.#runInSlot({ job, state: 'running' }, signal)
+      void this.#runInSlot({ job, state: 'running', abandoning: null }, signal)
     }
     // Measure the blocking time in a timer, to include handlers that block only after an `await`. Leave out the time after the last
     // handler: on an overloaded machine every timer is late, and smaller batches would add to the load.
@@ -266,6 +286,7 @@ export class Worker<T> implements WorkerSlots {
     const { job } = slot
     this.#slots.add(slot)
     this.#counts.running += 1
+    job.claim.onDeletedByOthers = () => this.#abandonSoon(slot)
     const work = signal.aborted || job.claim.isOver ? this.#return(slot, this.#source.giveBack(job)) : this.#work(slot, signal)
     this.isolation?.start(job)
     try {
@@ -274,6 +295,17 @@ export class Worker<T> implements WorkerSlots {
       if (this.#slots.has(slot)) this.#stopAfter(error)
     }
     this.#free(slot)
+  }
+
+  /** After a `cancel`, the job never runs again, so a handler that hangs need not keep its slot. */
+  #abandonSoon(slot: Slot): void {
+    if (slot.state !== 'running' || !this.#slots.has(slot)) return
+    slot.abandoning = afterDeadline(this.#zk.runtime, GRACE_MS, () => {
+      if (slot.state !== 'running') return
+      const message = `the handler of the cancelled job ${slot.job.path} has ignored its signal, and is abandoned`
+      loggerOf(this.#zk).error(message, logFieldsOf(slot.job.path))
+      this.#free(slot)
+    })
   }
 
   #setState(slot: Slot, state: JobState): void {
@@ -289,6 +321,7 @@ export class Worker<T> implements WorkerSlots {
 
   #free(slot: Slot): void {
     if (!this.#slots.delete(slot)) return
+    slot.abandoning?.cancel()
     this.#leaveState(slot)
     this.isolation?.end(slot.job, slot.state === 'finishing')
     this.#onFreeSlot()
@@ -368,11 +401,20 @@ export class Worker<T> implements WorkerSlots {
     const isShuttingDown = this.#options.signal?.aborted === true || this.#stop.signal.aborted
     if ((isShuttingDown && wishedMs === 0) || isAbortBy(error, this.#options.signal))
       return this.#return(slot, this.#source.giveBack(job))
+    if (this.#hasShutdownJustBegun) {
+      report('keeps its attempt, because the shutdown may have caused the error')
+      return this.#return(slot, this.#source.giveBack(job))
+    }
     const { delayMs, reportFault } = this.#backoff(job, error)
     const isLast = delayMs === null || attempt >= this.#source.attemptsMax
     report(isLast ? `moves to ${this.#source.path}/failed` : `runs again in ${Math.ceil(delayMs)} ms`)
     reportFault?.()
     return this.#retry(slot, error, delayMs)
+  }
+
+  /** Libraries report an aborted signal with errors of their own, which nothing but the time connects with the shutdown. */
+  get #hasShutdownJustBegun(): boolean {
+    return this.#shutdownMs !== null && this.#zk.runtime.clock.monotonicMs() - this.#shutdownMs <= GRACE_MS
   }
 
   /** Unless the claim was lost, the worker stops, because it would otherwise repeat the same jobs forever. */

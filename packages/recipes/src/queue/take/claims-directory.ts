@@ -1,0 +1,90 @@
+// Creates a queue's directory of claims when a worker is about to claim a job.
+
+import { type Acl, isZooKeeperError, OPEN_ACL, Perm } from '@tskeeper/client'
+import { isOpenAcl } from '@tskeeper/protocol'
+import { ensureDirectory, makeContainerCollectable } from '../../nodes/directory.ts'
+import { hasHiddenPasswords, lastingAcl } from '../../nodes/existing-acl.ts'
+import { unlessAborted } from '../../session/cancellation.ts'
+import { retryAcrossSessions } from '../../session/retry.ts'
+import type { QueueHome } from '../queue-home.ts'
+
+/** What a worker needs in the directory. */
+const CLAIMING = Perm.create | Perm.delete | Perm.read
+
+export class ClaimsDirectory {
+  readonly #home: QueueHome
+  readonly #acl: readonly Acl[]
+  #prepared: Promise<unknown> | null = null
+  /** Whether this object may have created the directory since it last claimed a job. */
+  #isUnused = false
+
+  constructor(home: QueueHome, acl: readonly Acl[]) {
+    this.#home = home
+    this.#acl = acl
+  }
+
+  /** Null unless an earlier call is creating the directory. A later call that sees it already must not overtake that one. */
+  get prepared(): Promise<unknown> | null {
+    return this.#prepared
+  }
+
+  /** Tries to create the directory. If that fails, the claim that follows reports the cause. */
+  prepare(signal: AbortSignal): Promise<void> {
+    const preparing = this.#createOnce(signal).catch(() => signal.throwIfAborted())
+    const prepared: Promise<unknown> = Promise.allSettled([preparing]).then(() => {
+      if (this.#prepared === prepared) this.#prepared = null
+    })
+    this.#prepared = prepared
+    return preparing
+  }
+
+  /** Returns false if the directory of jobs is gone. Then there is nothing to claim, and the queue's node is the producers' to create. */
+  async create(signal: AbortSignal | null): Promise<boolean> {
+    const acl = this.#acl === OPEN_ACL ? await this.#aclLikeJobs(signal) : this.#acl
+    if (acl !== null) await ensureDirectory(this.#home.zk, this.#home.paths.claims, acl, signal)
+    return acl !== null
+  }
+
+  noteUsed(): void {
+    this.#isUnused = false
+  }
+
+  /** Servers keep a container that has never had a child. So a cancelled call marks the directory as used. */
+  giveUp(): void {
+    const { zk, paths } = this.#home
+    if (this.#isUnused) void makeContainerCollectable(zk, paths.claims, this.#acl)
+    this.#isUnused = false
+  }
+
+  /** A client's concurrent calls share one creation. */
+  async #createOnce(signal: AbortSignal): Promise<void> {
+    const { creations } = this.#home.shared
+    const start = (key: string): Promise<unknown> => this.#createIfMissing(signal).finally(() => creations.delete(key))
+    await unlessAborted(signal, creations.getOrInsertComputed(JSON.stringify(this.#acl), start))
+  }
+
+  /** All idle workers may have seen the directory missing, and one has created it since. */
+  async #createIfMissing(signal: AbortSignal): Promise<void> {
+    const { zk, paths } = this.#home
+    if ((await retryAcrossSessions(zk, signal, () => zk.exists(paths.claims))) !== null) return
+    this.#isUnused = true
+    await this.create(signal)
+  }
+
+  /**
+   * Claims have the names of their jobs, with the keys, and a forged one blocks its job. So their directory is as closed as that of the
+   * jobs, if this client can copy its ACL. Whoever may delete jobs is a worker, and may also claim. Null if the jobs' directory is gone.
+   */
+  async #aclLikeJobs(signal: AbortSignal | null): Promise<readonly Acl[] | null> {
+    const { zk, paths } = this.#home
+    try {
+      const acl = await retryAcrossSessions(zk, signal, () => lastingAcl(zk, paths.entries))
+      if (isOpenAcl(acl) || hasHiddenPasswords(acl)) return OPEN_ACL
+      return acl.map((entry) => ((entry.perms & Perm.delete) === 0 ? entry : { ...entry, perms: entry.perms | CLAIMING }))
+    } catch (error) {
+      if (isZooKeeperError(error, 'NO_NODE')) return null
+      if (isZooKeeperError(error, 'NO_AUTH')) return OPEN_ACL
+      throw error
+    }
+  }
+}
