@@ -157,6 +157,7 @@ describe.each(ROUTES)('%s', (route) => {
 /** The frozen workers have waited longest, on a queue that has long been empty. */
 async function delayBehindFrozen(route: Route, frozenCount: number, serverCount = 1): Promise<number> {
   const trial = await Trial.start({ route, serverCount, sessionMs: 30_000 })
+  trial.fleet.keepQueue()
   trial.addWorkers(frozenCount, 0)
   for (let count = 0; count < 2; count++) {
     await trial.fleet.site.pass(1_000)
@@ -186,8 +187,8 @@ async function rateOf(route: Route, workerCount: number, jobMs: number, limits: 
   const trial = await Trial.start({ route })
   trial.fleet.setLimits(limits)
   // The fallback is slow, so it needs longer for an even rate.
-  const seconds = route === 'leader' ? 0.5 : 4
-  trial.put(route === 'leader' ? 30 * workerCount : 200)
+  const seconds = route === 'leader' ? 0.5 : 10
+  trial.put(route === 'leader' ? 30 * workerCount : 500)
   await trial.fleet.site.pass(1_000)
   trial.addWorkers(workerCount, jobMs)
   await trial.fleet.site.pass(1_000 * seconds)

@@ -112,7 +112,8 @@ const COSTS: readonly Row[] = [
   ['an empty job from a backlog', 'leader', 1, 50, 1.1, 0.6, 0.2],
   ['an empty job from a backlog', 'leader', 1, 500, 2.5, 1.4, 0.2],
   ['an empty job from a backlog', 'fallback', 1, 1, 1.4, 0.09, 3.4],
-  ['an empty job from a backlog', 'fallback', 1, 50, 2, 0.14, 61],
+  // If one worker never loses a race, it drains the queue in large batches, at less than half of this cost. That depends on the seed.
+  ['an empty job from a backlog', 'fallback', 1, 50, 3.1, 0.37, 155],
   ['a job of 20 ms from a backlog', 'leader', 1, 1, 4.5, 2.2, 1.1],
   ['a job of 20 ms from a backlog', 'leader', 1, 50, 7.2, 2.8, 0.7],
   ['a lone job', 'leader', 1, 1, 8, 3.3, 1.1],

@@ -81,6 +81,11 @@ export class WorkerFleet {
     )
   }
 
+  /** Keeps the queue's directory, as an operator may. Without it, idle workers only wait for its creation. */
+  keepQueue(): void {
+    this.zk.create(`${PATH}/entries`, '', { withParents: true }).catch((error) => this.site.world.fail(error))
+  }
+
   setLimits(limits: Partial<QueueLimits>): void {
     new FifoQueue(this.zk, PATH).setLimits(limits).catch((error) => this.site.world.fail(error))
   }

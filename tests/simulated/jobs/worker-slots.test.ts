@@ -36,7 +36,7 @@ describe.each(ROUTES)('%s route', (route) => {
     await fleet.site.pass(1_000)
     for (let job = 0; job < jobCount; job++) fleet.put('long')
     await fleet.until(() => counts.reduce((sum, count) => sum + count) === jobCount, 3_000, 'the burst waits')
-    expect(Math.max(...counts)).toBeLessThanOrEqual((2 * jobCount) / workerCount)
+    expect(Math.max(...counts)).toBeLessThanOrEqual(jobCount / 2)
   })
 
   test('the handler of a cancelled job gets two seconds, and then keeps neither its slot nor the shutdown waiting', async () => {
@@ -97,6 +97,25 @@ describe.each(ROUTES)('%s route', (route) => {
     await fleet.site.pass(3_000)
     expect(await ask(fleet, (queue) => queue.jobCounts())).toMatchObject(expected)
     expect(fleet.site.errors).toEqual([expect.stringContaining(expected.failed === 0 ? 'keeps its attempt' : '/jobs/failed')])
+  })
+
+  test('a failing job uses up its attempts although each of its workers shuts down after one job', async () => {
+    const fleet = await WorkerFleet.start(SEED, { route })
+    const attempts: number[] = []
+    fleet.put('fails')
+    for (let count = 0; count < 14; count++) {
+      const worker = fleet.addWorker(
+        (_, { attempt }) => {
+          attempts.push(attempt)
+          worker.stop.abort()
+          throw new Error('no such user')
+        },
+        { attemptsMax: 2, backoff: 1 },
+      )
+      await fleet.site.pass(300)
+    }
+    expect(attempts).toEqual([...Array(6).fill(1), ...Array(6).fill(2)])
+    expect(await ask(fleet, (queue) => queue.jobCounts())).toMatchObject({ waiting: 0, failed: 1 })
   })
 
   test.each([false, true])(

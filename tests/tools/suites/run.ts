@@ -26,8 +26,8 @@ const FIRST_PORT = 12_000
 const PORTS_PER_LANE = 3_900
 /** The summary repeats this many lines from the end of a failed suite's output. */
 const FAILURE_LINES = 25
-/** The slowest suite of a change needs about half of this on two busy cores. */
-const CHANGE_LIMIT_MINUTES = 15
+/** This only ends a suite that hangs. The slowest one needs up to 17 minutes if it shares two slow cores with four others. */
+const CHANGE_LIMIT_MINUTES = 30
 /** For each part. A suite that needs longer must be split, so that people can still run it. */
 const NIGHTLY_LIMIT_MINUTES = 60
 const INSTALL_LIMIT_MINUTES = 15

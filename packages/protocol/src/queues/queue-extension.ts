@@ -59,6 +59,8 @@ export interface Outlook extends Pick<Choice, 'jobs' | 'deferred'> {
   /** Whether the directory of jobs is missing. The look has then joined no wait queue. */
   readonly isMissing: boolean
   readonly hasClaimsDirectory: boolean
+  /** Whether the directory of jobs has the open ACL, so that a new one of claims needs no other. Members of 0.11.0 do not say. */
+  readonly isOpen?: boolean
   readonly hasInvalidLimits: boolean
 }
 

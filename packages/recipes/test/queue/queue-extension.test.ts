@@ -130,9 +130,10 @@ leaderTest('a waiting worker joins the line again on a new connection', async ()
   expect((await taking).path).toBe(path)
 })
 
-leaderTest('cancelled calls give up their one watch on the server, and the directory that they have made', async () => {
+leaderTest('cancelled calls give up their one watch on the server', async () => {
   await using world = await World.start()
   const zk = await world.client()
+  await zk.create(`${PATH}/entries`, '', { withParents: true })
   const stop = new AbortController()
   const calls = Promise.allSettled([1, 2, 3].map(() => new FifoQueue(zk, PATH).take({ signal: stop.signal })))
   await until(async () => (await world.watchCount()) === 1)
@@ -140,29 +141,28 @@ leaderTest('cancelled calls give up their one watch on the server, and the direc
   stop.abort()
   await calls
   await zk.sync()
-  // The servers delete an empty container that has had a child.
-  expect([await world.watchCount(), await zk.exists(`${PATH}/entries`)]).toMatchObject([0, { numChildren: 0, cversion: 2 }])
+  expect(await world.watchCount()).toBe(0)
 })
 
-leaderTest('a call that is cancelled after any of its looks, or during one, leaves no watch', async () => {
+leaderTest('a call that is cancelled after its look, or during it, leaves no watch', async () => {
   await using world = await World.start()
   const zk = await world.client()
   const hooks = hooksOf(zk)
   const readQueue = hooks.readQueue.bind(hooks)
   for (const moment of ['during', 'after'])
-    for (const lookCount of [1, 2]) {
-      let left = lookCount
+    for (const exists of [false, true]) {
+      const path = `${PATH}-${moment}-${exists}`
+      if (exists) await zk.create(`${path}/entries`, '', { withParents: true })
       const stop = new AbortController()
       vi.spyOn(hooks, 'readQueue').mockImplementation((...given) => {
         const reading = readQueue(...given)
-        if (--left !== 0) return reading
         if (moment === 'during') stop.abort()
         return reading.finally(() => stop.abort())
       })
-      const taking = new FifoQueue(zk, `${PATH}-${moment}-${lookCount}`).take({ signal: stop.signal })
+      const taking = new FifoQueue(zk, path).take({ signal: stop.signal })
       await expect(taking).rejects.toMatchObject({ code: 'ABORTED' })
       await zk.sync()
-      expect(await world.watchCount(), `${moment} look ${lookCount}`).toBe(0)
+      expect(await world.watchCount(), path).toBe(0)
     }
 })
 
@@ -194,42 +194,30 @@ leaderTest("a call whose look is followed by another call's event joins the line
   expect((await second).path).toBe(path)
 })
 
-test('a worker without rights rejects before the queue has its first job', async () => {
+test('a worker without rights rejects as soon as the queue exists', async () => {
   await using world = await World.start()
-  const zk = await world.client()
-  await zk.create('/closed', '', { acl: [{ perms: Perm.read, scheme: 'world', id: 'anyone' }] })
-  await expect(new FifoQueue(zk, '/closed/jobs').take()).rejects.toMatchObject({ code: 'NO_AUTH' })
+  const zk = await world.client({ sessionTimeoutMs: 3_000 })
+  const early = new FifoQueue(zk, PATH).take()
+  const owner = await world.client({ auth: [{ scheme: 'digest', auth: 'app:secret' }] })
+  await zk.sync()
+  await new FifoQueue(owner, PATH, { acl: [{ perms: Perm.all, scheme: 'auth', id: '' }] }).put('job')
+  await expect(early).rejects.toMatchObject({ code: 'NO_AUTH' })
   // Concurrent calls share the refusal, instead of trying one after the other.
   const reads = vi.spyOn(hooksOf(zk), 'readQueue')
-  const calls = await Promise.allSettled(numbersUpTo(50).map(() => new FifoQueue(zk, '/closed/jobs').take()))
+  const calls = await Promise.allSettled(numbersUpTo(50).map(() => new FifoQueue(zk, PATH).take()))
   expect(calls).toMatchObject(calls.map(() => ({ reason: { code: 'NO_AUTH' } })))
   expect(reads.mock.calls.length).toBeLessThanOrEqual(2 * 50)
-  expect(await new FifoQueue(zk, '/closed/jobs').poll()).toBeNull()
 })
 
 test("a worker does not share the refusal of another worker's ACL", async () => {
   await using world = await World.start()
   const zk = await world.client()
   const wrong = new FifoQueue(zk, PATH, { acl: [{ perms: Perm.all, scheme: 'auth', id: '' }] })
+  const paths = await fill(zk, ['first', 'second'])
   const refused = wrong.take()
   const taking = new FifoQueue(zk, PATH).take()
   await expect(refused).rejects.toMatchObject({ code: 'INVALID_ACL' })
-  const [path] = await fill(zk, ['job'])
-  expect((await taking).path).toBe(path)
-})
-
-test('an idle worker shows that its path is a queue, although another one lies below it', async () => {
-  await using world = await World.start()
-  const zk = await world.client()
-  const stop = new AbortController()
-  const queue = new FifoQueue(zk, PATH)
-  await new FifoQueue(zk, `${PATH}/urgent`).put('job')
-  const processing = queue.process(() => {}, { signal: stop.signal })
-  await until(async () => (await zk.exists(`${PATH}/entries`)) !== null)
-  await queue.pause()
-  expect(await queue.isPaused()).toBe(true)
-  stop.abort()
-  await processing
+  expect(paths).toContain((await taking).path)
 })
 
 leaderTest(

@@ -93,13 +93,11 @@ test('a failed job keeps its last reason and time, and requeue gives it its posi
   const zk = await world.client(collect([]))
   const queue = new PriorityQueue(zk, PATH, { ...TEXT, attemptsMax: 2 })
   await queue.put('job', { priority: 5 })
-  const stop = new AbortController()
   const beganMs = Date.now()
   const handler = (_: string, { attempt }: JobContext): never => {
-    if (attempt === 2) stop.abort()
     throw new RangeError(`attempt ${attempt}`)
   }
-  await queue.process(handler, { backoff: 0, signal: stop.signal })
+  await drain(queue, handler, { backoff: 0 })
   const [failed] = await queue.failures()
   expect([failed?.reason, decodeText(failed?.data ?? Uint8Array.of())]).toEqual(['RangeError: attempt 2', 'job'])
   expect(failed?.failedAtMs).toBeGreaterThan(beganMs - 1_000)
@@ -505,14 +503,15 @@ test('a job that is given back but cannot be renamed keeps its attempt', async (
   expect((await queue.take()).attempt).toBe(1)
 })
 
-test.each<[string, (shutdown: AbortSignal) => unknown, boolean]>([
-  ['its reason', (shutdown) => shutdown.throwIfAborted(), true],
-  ['an AbortError', (signal) => sleep(600_000, null, { signal }), true],
-  ['a wrapped reason', ({ reason }) => Promise.reject(new Error('request failed', { cause: reason })), true],
-  ['another error', () => Promise.reject(new Error('bug')), false],
-])('a handler that fails during a shutdown with %s keeps its attempt: $2', async (_, fail, isSpared) => {
+test.each<[string, (shutdown: AbortSignal) => unknown, number]>([
+  ['its reason', (shutdown) => shutdown.throwIfAborted(), 0],
+  ['an AbortError', (signal) => sleep(600_000, null, { signal }), 0],
+  ['a wrapped reason', ({ reason }) => Promise.reject(new Error('request failed', { cause: reason })), 0],
+  ['another error', () => Promise.reject(new Error('canceled')), 1],
+])('a handler that fails at a shutdown with %s keeps its attempt, and logs $2 errors', async (_, fail, errorCount) => {
   await using world = await World.start()
-  const queue = new FifoQueue(await world.client(collect([])), PATH, { attemptsMax: 1 })
+  const errors: string[] = []
+  const queue = new FifoQueue(await world.client(collect(errors)), PATH, { attemptsMax: 1 })
   const stop = new AbortController()
   await queue.put('job')
   const handler = (): unknown => {
@@ -520,7 +519,7 @@ test.each<[string, (shutdown: AbortSignal) => unknown, boolean]>([
     return fail(stop.signal)
   }
   await queue.process(handler, { signal: stop.signal })
-  expect([(await queue.poll())?.attempt, (await queue.failures()).length]).toEqual(isSpared ? [1, 0] : [undefined, 1])
+  expect([(await queue.poll())?.attempt, (await queue.failures()).length, errors.length]).toEqual([1, 0, errorCount])
 })
 
 test.each([false, true])('an acknowledgement does not fail with another claim, also before a close: %s', async (closes) => {

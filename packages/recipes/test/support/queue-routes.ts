@@ -1,11 +1,12 @@
 // A queue's jobs reach a worker on one of two routes: the leader hands them out, or the worker lists them, which is the fallback. These
 // stand in for Vitest's `test`, and choose the route for all clients of a `World`.
 
-import { type ZooKeeper } from '@tskeeper/client'
+import { OPEN_ACL, type ZooKeeper } from '@tskeeper/client'
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import type { Outlook } from '@tskeeper/protocol/queues'
 import { beforeEach, describe, test as plainTest, type TestAPI, vi } from 'vitest'
 import type { TakenEntry, TakeSide } from '../../src/index.ts'
+import { ensureDirectory } from '../../src/nodes/directory.ts'
 import { queueRoute, until } from './world.ts'
 
 type Route = NonNullable<typeof queueRoute.current>
@@ -35,6 +36,8 @@ export function recordLooks(zk: ZooKeeper): () => Outlook[] {
 
 /** Calls `take` on a queue of `zk`, and resolves when the call has its place among the idle workers. */
 export async function idleTake(zk: ZooKeeper, queue: TakeSide & { path: string }): Promise<{ taking: Promise<TakenEntry> }> {
+  // Workers have places only in a queue that exists, as it does after its first job.
+  await ensureDirectory(zk, `${queue.path}/entries`, OPEN_ACL, null)
   const waiters = (): Promise<string[]> => zk.children(`${queue.path}/waiting`).catch(() => [])
   const before = await waiters()
   const looks = recordLooks(zk)

@@ -1,6 +1,6 @@
 // Answers the read of the queue extension: see the protocol's `queue-extension.ts`.
 
-import { type DataTree, NodeField } from '@tskeeper/core'
+import { type DataTree, NodeField, OPEN_ACL_ID } from '@tskeeper/core'
 import { LIMITS_NODE, parseClaimText } from '@tskeeper/protocol/layouts'
 import {
   answerQuery,
@@ -75,7 +75,8 @@ export function answerQueueRead(
     const own = read.mark === null ? [] : newestClaims(queue, connection, claims, read.mark)
     held = entriesOf(queue, own, isHidden, bytesMax)
     const outlook = look(queues, queue, connection, { ...read, waits: read.waits && own.length === 0 })
-    reply = { answer: { ...outlook, held: held.names, hasClaimsDirectory: claims !== 0 } satisfies Outlook }
+    const isOpen = tree.nodes.getInt(directory, NodeField.ACL_ID) === OPEN_ACL_ID
+    reply = { answer: { ...outlook, held: held.names, hasClaimsDirectory: claims !== 0, isOpen } satisfies Outlook }
   }
   const begin = out.position
   writeReply(tree, reply, held, out)

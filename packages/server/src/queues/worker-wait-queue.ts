@@ -142,16 +142,23 @@ export class WorkerWaitQueue {
     const firstDueMs = Math.min(...jobs.map((job) => dueMs(job, isRankTime)))
     let waitMs = this.waitMsOf(room, search.nextMs - fastestMs)
     let wantedCount = this.promised.values().reduce((rest, count) => rest - count, jobs.length)
+    let wokenCount = 0
+    /** Whether a worker stays asleep that could take a free job. */
     let hasOthers = false
     for (const [connection, { count, offsetMs, changeCount }] of jobs.length === 0 ? [] : waiters) {
-      if (firstDueMs > nowMs + offsetMs) waitMs = Math.min(waitMs, firstDueMs - nowMs - offsetMs)
-      else if (changeCount === this.changeCount) continue
-      else if ((hasOthers = wantedCount <= 0 && leastCount <= 0)) break
-      else if (waiters.delete(connection) && wake(connection, this.path, this.watches)) {
-        this.promised.set(connection, count)
-        wantedCount -= count
-        leastCount -= 1
+      const workerNowMs = nowMs + offsetMs
+      if (firstDueMs > workerNowMs) {
+        waitMs = Math.min(waitMs, firstDueMs - workerNowMs)
+        continue
       }
+      if (changeCount === this.changeCount) continue
+      hasOthers = wantedCount <= 0 && wokenCount >= leastCount
+      if (hasOthers) break
+      waiters.delete(connection)
+      if (!wake(connection, this.path, this.watches)) continue
+      this.promised.set(connection, count)
+      wantedCount -= count
+      wokenCount += 1
     }
     this.setAlarm(waiters.size === 0 ? Number.POSITIVE_INFINITY : waitMs)
     if (hasOthers || (jobs.length > 0 && this.promised.size > 0)) this.wave ??= timers.after(WAVE_MS, () => this.nextWave())

@@ -76,9 +76,10 @@ export class ListingRoute {
         lull.restIfLong()
         const early = listing && (await this.#named.claim(this.#chooser(listing, signal), slots, waiter, signal))
         const step = early === null || early.finding === 'none' ? await this.#claimAsFirst(slots, waiter, lull, signal) : early
-        // While several workers share a backlog, a claim outside the wait queue would only collide with theirs.
-        // After a rest, others may have joined unseen.
-        return step.finding === 'free' && (hasRivals || lull.wasRest) ? { ...step, finding: 'rivals' } : step
+        // While several workers share a backlog, a claim outside the wait queue would only collide with theirs. After a rest, the first
+        // job may be the start of a burst, which the others must get their turns at.
+        const staysInTurn = lull.wasRest ? step.jobs !== undefined : hasRivals && step.finding === 'free'
+        return staysInTurn ? { ...step, finding: 'rivals' } : step
       }
       await waiter.waitBehind(place.ahead, probe, isBusy, signal)
       isBusy = true

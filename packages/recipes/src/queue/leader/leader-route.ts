@@ -58,7 +58,7 @@ export class LeaderRoute {
   async claim(slots: WorkerSlots, waiting: WaitingCall | null, signal: AbortSignal): Promise<Step> {
     const { extension, claimsDirectory } = this.#queue
     const known = this.#outlook
-    if (known?.hasClaimsDirectory === false) await claimsDirectory.prepare(signal)
+    if (known?.hasClaimsDirectory === false) await claimsDirectory.prepare(signal, known.isOpen)
     const terms = this.#termsOfClaim(slots, known)
     this.#lookedCount = terms.count
     let outlook: Outlook | null = null

@@ -28,9 +28,12 @@ export class ClaimsDirectory {
     return this.#prepared
   }
 
-  /** Tries to create the directory. If that fails, the claim that follows reports the cause. */
-  prepare(signal: AbortSignal): Promise<void> {
-    const preparing = this.#createOnce(signal).catch(() => signal.throwIfAborted())
+  /**
+   * Tries to create the directory. If that fails, the claim that follows reports the cause. `areJobsOpen` saves a request if the directory
+   * of jobs is known to have the open ACL.
+   */
+  prepare(signal: AbortSignal, areJobsOpen = false): Promise<void> {
+    const preparing = this.#createOnce(signal, areJobsOpen).catch(() => signal.throwIfAborted())
     const prepared: Promise<unknown> = Promise.allSettled([preparing]).then(() => {
       if (this.#prepared === prepared) this.#prepared = null
     })
@@ -39,8 +42,8 @@ export class ClaimsDirectory {
   }
 
   /** Returns false if the directory of jobs is gone. Then there is nothing to claim, and the queue's node is the producers' to create. */
-  async create(signal: AbortSignal | null): Promise<boolean> {
-    const acl = this.#acl === OPEN_ACL ? await this.#aclLikeJobs(signal) : this.#acl
+  async create(signal: AbortSignal | null, areJobsOpen = false): Promise<boolean> {
+    const acl = this.#acl === OPEN_ACL && !areJobsOpen ? await this.#aclLikeJobs(signal) : this.#acl
     if (acl !== null) await ensureDirectory(this.#home.zk, this.#home.paths.claims, acl, signal)
     return acl !== null
   }
@@ -57,18 +60,13 @@ export class ClaimsDirectory {
   }
 
   /** A client's concurrent calls share one creation. */
-  async #createOnce(signal: AbortSignal): Promise<void> {
+  async #createOnce(signal: AbortSignal, areJobsOpen: boolean): Promise<void> {
     const { creations } = this.#home.shared
-    const start = (key: string): Promise<unknown> => this.#createIfMissing(signal).finally(() => creations.delete(key))
+    const start = (key: string): Promise<unknown> => {
+      this.#isUnused = true
+      return this.create(signal, areJobsOpen).finally(() => creations.delete(key))
+    }
     await unlessAborted(signal, creations.getOrInsertComputed(JSON.stringify(this.#acl), start))
-  }
-
-  /** All idle workers may have seen the directory missing, and one has created it since. */
-  async #createIfMissing(signal: AbortSignal): Promise<void> {
-    const { zk, paths } = this.#home
-    if ((await retryAcrossSessions(zk, signal, () => zk.exists(paths.claims))) !== null) return
-    this.#isUnused = true
-    await this.create(signal)
   }
 
   /**
@@ -79,12 +77,17 @@ export class ClaimsDirectory {
     const { zk, paths } = this.#home
     try {
       const acl = await retryAcrossSessions(zk, signal, () => lastingAcl(zk, paths.entries))
-      if (isOpenAcl(acl) || hasHiddenPasswords(acl)) return OPEN_ACL
-      return acl.map((entry) => ((entry.perms & Perm.delete) === 0 ? entry : { ...entry, perms: entry.perms | CLAIMING }))
+      // An ACL without any worker is a mistake, and its copy would stop the queue even after that is corrected.
+      if (isOpenAcl(acl) || hasHiddenPasswords(acl) || !acl.some(isOfWorker)) return OPEN_ACL
+      return acl.map((entry) => (isOfWorker(entry) ? { ...entry, perms: entry.perms | CLAIMING } : entry))
     } catch (error) {
       if (isZooKeeperError(error, 'NO_NODE')) return null
       if (isZooKeeperError(error, 'NO_AUTH')) return OPEN_ACL
       throw error
     }
   }
+}
+
+function isOfWorker({ perms }: Acl): boolean {
+  return (perms & Perm.delete) !== 0
 }

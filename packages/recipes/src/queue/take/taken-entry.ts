@@ -34,8 +34,10 @@ import type { SourceQueue } from './source-queue.ts'
 
 type EndReason = 'acknowledging' | 'retrying' | 'failing' | 'requeuing'
 
-/** The delay of a job whose attached put has found its queue full. */
+/** The delay of a job whose attached writes have found no room. */
 export const FULL_TARGET_MS = 5_000
+/** See `excuse`. */
+const EXCUSES_MAX = 5
 
 const OPERATION = rules.rule("an operation such as { type: 'set', path, data }", (value) =>
   ['create', 'set', 'delete', 'check'].includes(Object(value).type),
@@ -72,7 +74,7 @@ const RELEASE: Rule = {
  * A queue job that this client has claimed. No other client has it as long as `signal` is not aborted.
  *
  * `retry` and `fail` move the job in one transaction. It keeps its data and ACL, and gets a new `path`. They reject if a hard
- * quota does not allow the copy, or if the job is within about 1 KB plus four times its full path of `jute.maxbuffer`. `process` then
+ * quota does not allow the copy, as on Apache's servers, or if the job is within about 1 KB plus four times its full path of `jute.maxbuffer`. `process` then
  * holds the claim for the delay. Near a count quota or with a `runningMax`, other jobs need that claim, so it releases the job and skips
  * it instead. Other workers may then take it before its delay is over. An exhausted job that cannot be moved is always skipped.
  * Afterwards, that worker takes such a job as if it were at the end of the queue. Each worker's tries count toward a `rate`.
@@ -118,6 +120,7 @@ export class TakenEntry implements AsyncDisposable {
         release: { rejects: { options: RELEASE } },
         giveBackUnseen: null,
         postpone: null,
+        excuse: null,
         finish: null,
         attach: null,
         attachPut: null,
@@ -224,7 +227,7 @@ export class TakenEntry implements AsyncDisposable {
    * `mayHaveBeenApplied` and the deletion did succeed. After a cancelled call (signal, deadline), the deletion continues while
    * the session lives, and another call waits for the same deletion.
    *
-   * Attached writes commit with the deletion, or nothing does. If a queue has no room for an attached put, the job is put back for a few
+   * Attached writes commit with the deletion, or nothing does. If there is no room for them, the job is put back for a few
    * seconds without an attempt, and the call rejects with `QUOTA_EXCEEDED` or `SYSTEM_ERROR`. After any other refusal, this client still
    * has the job.
    */
@@ -285,6 +288,18 @@ export class TakenEntry implements AsyncDisposable {
   postpone(delayMs: number): Promise<void> {
     const { clock } = this.#zk.runtime
     const name = layouts.postponedName(this.#name, this.attempt - 1, clock.nowMs() + delayMs)
+    return this.#end('retrying', undefined, { path: this.#queue.home.paths.job(name), mode: 'persistent' })
+  }
+
+  /**
+   * @internal Puts the job back at its place, and the attempt does not count. Returns null if that has happened too often in a row: a
+   * program that shuts down after each job would otherwise run a failing one for ever.
+   */
+  excuse(): Promise<void> | null {
+    // Without a delay, the time in a name counts its moves.
+    const count = layouts.isDelayed(this.#name) ? 0 : this.#name.retryAtMs
+    if (count >= EXCUSES_MAX) return null
+    const name = layouts.retryName({ ...this.#name, retryAtMs: count }, this.attempt - 1, 0)
     return this.#end('retrying', undefined, { path: this.#queue.home.paths.job(name), mode: 'persistent' })
   }
 

@@ -34,8 +34,8 @@ export interface JobContext extends Pick<TakenEntry, 'id' | 'path' | 'attempt' |
    */
   readonly signal: AbortSignal
   /**
-   * As `TakenEntry.attachPut`: the job is put exactly once, if and when this one is done. If the queue is full, this job runs again after
-   * five seconds, without an attempt. Any other refusal fails the attempt.
+   * As `TakenEntry.attachPut`: the job is put exactly once, if and when this one is done. If there is no room for it, this job runs again
+   * after five seconds, without an attempt. Any other refusal fails the attempt.
    */
   readonly attachPut: TakenEntry['attachPut']
   /** As `attachPut`, for operations as `zk.multi` takes them. */
@@ -78,7 +78,7 @@ export interface ProcessOptions {
    * Shuts the worker down, which waits for the running jobs. A job keeps its attempt if it has not started, if its handler throws
    * `GiveBackError`, or if it fails with this signal's reason or an `AbortError`, as `fetch(url, { signal: shutdown })` does.
    * Some libraries throw errors of their own instead. So any other error within 2 s of the shutdown's start is logged, and keeps the
-   * attempt, too.
+   * attempt, too. That happens to a job at most five times in a row, because a program may shut down after each job.
    */
   readonly signal?: AbortSignal
 }
@@ -378,7 +378,7 @@ export class Worker<T> implements WorkerSlots {
       const refusal = job.attached?.refusal
       if (refusal === 'other') return await this.#afterFailure(slot, error)
       if (refusal !== 'full') return await this.#afterRefusedAcknowledgement(job, error)
-      const message = `the job ${job.path} is done, but a queue has no room for its put, so it runs again`
+      const message = `the job ${job.path} is done, but there is no room for its attached writes, so it runs again`
       warnOfIncident(this.#zk, 'full queue', message, logFieldsOf(job.path, error))
       await this.#return(slot, this.#putBack(slot, job.postpone(FULL_TARGET_MS), FULL_TARGET_MS, false))
     }
@@ -401,9 +401,13 @@ export class Worker<T> implements WorkerSlots {
     const isShuttingDown = this.#options.signal?.aborted === true || this.#stop.signal.aborted
     if ((isShuttingDown && wishedMs === 0) || isAbortBy(error, this.#options.signal))
       return this.#return(slot, this.#source.giveBack(job))
-    if (this.#hasShutdownJustBegun) {
+    const excusing = this.#hasShutdownJustBegun ? expectingErrors(() => job.excuse()) : null
+    if (excusing !== null) {
       report('keeps its attempt, because the shutdown may have caused the error')
-      return this.#return(slot, this.#source.giveBack(job))
+      return this.#return(
+        slot,
+        excusing.catch(() => this.#source.giveBack(job)),
+      )
     }
     const { delayMs, reportFault } = this.#backoff(job, error)
     const isLast = delayMs === null || attempt >= this.#source.attemptsMax
