@@ -289,7 +289,7 @@ const LEADING: Readonly<Record<string, unknown[]>> = {
 }
 /** Cleanup calls, internal methods, methods that take no object, and those that have checks of their own below. */
 const WITHOUT_OPTIONS =
-  /\.(?:constructor|close|release|unregister|toJSON|entriesOf|postpone|giveBackUnseen|guard|finish|attach|attachPut)$|Cache\.get$/
+  /\.(?:constructor|close|release|unregister|toJSON|entriesOf|postpone|excuse|giveBackUnseen|guard|finish|attach|attachPut)$|Cache\.get$/
 
 async function acceptingMethods(name: string, owner: object): Promise<string[]> {
   const accepting: string[] = []

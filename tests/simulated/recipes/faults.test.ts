@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { asError } from '@tskeeper/protocol/basics'
 import { beforeAll, describe, expect, test } from 'vitest'
+import { withApacheQuotas } from '../../../packages/recipes/test/support/apache-quotas.ts'
 import { describeRejected, hunt } from '../../../packages/simulator/src/mutants/hunt.ts'
 import { RECIPE_GUARANTEE_MUTANTS } from '../../../packages/simulator/src/mutants/recipe-guarantees.ts'
 import { RECIPE_TABLE } from '../../support/recipe-table/recipe-table.ts'
@@ -82,7 +83,14 @@ describe('planted bugs', () => {
     ['observer-writes', strike('LeaderObserver', 'reader', 'read-only rights')],
     ['job-leaks', repeat('FifoQueue', 'worker')],
     ['timeout-leaks', repeat('Lock', 'holder')],
-    ['no-spare-room', () => fillAndDrain(RECIPE_TABLE['FifoQueue']?.queue ?? assert.fail(), LIMITS['a hard quota of nodes'])],
+    [
+      'no-spare-room',
+      () => {
+        // Our leader lets a full queue drain even without the producers' reserve.
+        withApacheQuotas()
+        return fillAndDrain(RECIPE_TABLE['FifoQueue']?.queue ?? assert.fail(), LIMITS['a hard quota of nodes'])
+      },
+    ],
     ['logging-ends-worker', strike('FifoQueue', 'worker', 'an expiry with callbacks that throw')],
     [
       'invalid-becomes-null',

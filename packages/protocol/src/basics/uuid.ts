@@ -24,20 +24,20 @@ export function makeUuid(random: Random): string {
  *   tttttttt-tttt-7ccc-8ccc-ccrrrrrrrrrr    t: time, c: counter, r: random
  */
 export class TimeUuids {
-  readonly #random: Random
+  private readonly random: Random
   /** Null before the first id. */
-  #counter: number | null = null
+  private counter: number | null = null
 
   constructor(random: Random) {
-    this.#random = random
+    this.random = random
   }
 
   next(timeMs: number): string {
-    const randomId = makeUuid(this.#random)
+    const randomId = makeUuid(this.random)
     // Starting in the lower half leaves two billion ids before the counter wraps.
-    this.#counter = this.#counter === null ? Number.parseInt(randomId.slice(0, 8), 16) >>> 1 : (this.#counter + 1) >>> 0
+    this.counter = this.counter === null ? Number.parseInt(randomId.slice(0, 8), 16) >>> 1 : (this.counter + 1) >>> 0
     const time = hexOf(Math.min(Math.max(Math.ceil(timeMs), 0), 2 ** 48 - 1), 12)
-    const count = hexOf(this.#counter, 8)
+    const count = hexOf(this.counter, 8)
     return `${time.slice(0, 8)}-${time.slice(8)}-7${count.slice(0, 3)}-8${count.slice(3, 6)}-${count.slice(6)}${randomId.slice(-10)}`
   }
 }

@@ -1,5 +1,6 @@
 // What workers do while they have no job, and when the first ones come.
 
+import { createHash } from 'node:crypto'
 import { CREATOR_ALL_ACL, Perm, type ZooKeeper } from '@tskeeper/client'
 import { expect, vi } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue } from '../../src/index.ts'
@@ -37,6 +38,52 @@ test.each(Object.entries(WAYS_TO_WAIT))('%s creates no node for a missing queue,
   await waiting
   expect(await zk.exists('/')).toEqual(before)
   await until(async () => (await world.watchCount()) === 0)
+})
+
+test('calls through different views of one missing queue leave no watch', async () => {
+  await using world = await World.start({})
+  const zk = await world.client()
+  await zk.create('/shop')
+  const stop = new AbortController()
+  const queues = [new FifoQueue(zk, '/shop/mails'), new FifoQueue(zk.at('/shop'), '/mails')]
+  const watching = untilWatching(zk)
+  const waiting = Promise.allSettled(queues.map((queue) => queue.take({ signal: stop.signal })))
+  await watching
+  for (const queue of queues) expect(await queue.poll()).toBeNull()
+  stop.abort()
+  await waiting
+  await until(async () => (await world.watchCount()) === 0)
+})
+
+test('the claims are closed if the jobs were closed while the worker waited', async () => {
+  await using world = await World.start({})
+  const admin = await world.client(APP)
+  await admin.create('/mails/entries', '', { withParents: true })
+  const taking = new FifoQueue(await world.client(APP), '/mails').take()
+  await until(async () => (await world.watchCount()) > 0)
+  await admin.setAcl('/mails/entries', CREATOR_ALL_ACL)
+  await new FifoQueue(admin, '/mails', { acl: CREATOR_ALL_ACL }).put('secret', { deduplicationKey: 'ann' })
+  await taking
+  await expect((await world.client()).children('/mails/taken')).rejects.toMatchObject({ code: 'NO_AUTH' })
+})
+
+test.each([
+  ['read and delete', Perm.read | Perm.delete, 'allowed'],
+  ['only delete', Perm.delete, 'NO_AUTH'],
+])('a worker without admin retries inherited jobs, although a role may %s them', async (_, perms, listing) => {
+  await using world = await World.start({ 'acl.inherit': '/' })
+  const admin = await world.client(APP)
+  const worker = await world.client({ auth: [{ scheme: 'digest', auth: 'worker:secret' }] })
+  const id = `worker:${createHash('sha1').update('worker:secret').digest('base64')}`
+  const working = { scheme: 'digest', id, perms: Perm.create | Perm.delete | Perm.read }
+  await admin.create('/mails', '', { acl: [...CREATOR_ALL_ACL, working, { scheme: 'world', id: 'anyone', perms }] })
+  const queue = new FifoQueue(admin, '/mails')
+  for (const job of ['first', 'second']) await queue.put(job)
+  await queue.take()
+  await (await new FifoQueue(worker, '/mails').take()).retry({ delayMs: 0 })
+  expect((await queue.take()).attempt).toBe(2)
+  const claims = (await world.client()).children('/mails/taken')
+  expect(await claims.then(() => 'allowed').catch(({ code }) => code)).toBe(listing)
 })
 
 test('a queue is as closed as its producer makes it, even if a worker without the option acl comes first', async () => {

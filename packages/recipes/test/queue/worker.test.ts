@@ -522,6 +522,23 @@ test.each<[string, (shutdown: AbortSignal) => unknown, number]>([
   expect([(await queue.poll())?.attempt, (await queue.failures()).length, errors.length]).toEqual([1, 0, errorCount])
 })
 
+test('an error at a shutdown costs an attempt if the job cannot be renamed to count that', async () => {
+  await using world = await World.start()
+  const errors: string[] = []
+  const zk = await world.client(collect(errors))
+  const queue = new FifoQueue(zk, PATH, { attemptsMax: 2 })
+  const stop = new AbortController()
+  await queue.put('job')
+  await zk.setAcl(`${PATH}/entries`, anybodyMay(Perm.read | Perm.delete))
+  const handler = (): never => {
+    stop.abort()
+    throw new Error('canceled')
+  }
+  await queue.process(handler, { signal: stop.signal })
+  expect(errors).toEqual([expect.stringContaining('returns to the queue')])
+  expect((await queue.take()).attempt).toBe(2)
+})
+
 test.each([false, true])('an acknowledgement does not fail with another claim, also before a close: %s', async (closes) => {
   await using world = await World.start()
   const zk = await world.client()

@@ -140,7 +140,7 @@ export class ListingRoute {
   }
 }
 
-/** The time for which a waiter has known of no work. A wait for its turn during a backlog does not count, because then batches matter most. */
+/** The time for which a waiter has known of no work. A wait for its turn in a backlog does not count: then batches matter most. */
 class Lull {
   wasRest = false
   readonly #zk: ZooKeeper

@@ -1,4 +1,4 @@
-// The steps of a call whose servers have the extension for queues. A *look* asks the member which jobs are free, and the leader claims them.
+// The steps of a call whose servers have the extension for queues. A *look* asks the member which jobs are free. The leader claims them.
 
 import { isZooKeeperError, TransactionError } from '@tskeeper/client'
 import type { HeldJob } from '@tskeeper/client/internal/recipe-hooks'
@@ -50,6 +50,8 @@ export class LeaderRoute {
     const delayMs = Math.min(recheckIntervalMs(home.zk), skippedMs, restMs)
     const beganMs = clock.monotonicMs()
     const waker = await waiting?.wait(delayMs, signal)
+    // The ACL of the jobs may have changed meanwhile.
+    this.#outlook &&= { ...this.#outlook, isOpen: false }
     // A timer may fire a little early.
     if (waker === null ? delayMs >= REST_MS : clock.monotonicMs() - beganMs >= REST_MS) slots.rest?.()
     return { finding: waker === 'member' ? 'free' : 'again' }

@@ -8,8 +8,8 @@ import { unlessAborted } from '../../session/cancellation.ts'
 import { retryAcrossSessions } from '../../session/retry.ts'
 import type { QueueHome } from '../queue-home.ts'
 
-/** What a worker needs in the directory. */
-const CLAIMING = Perm.create | Perm.delete | Perm.read
+/** What a worker needs in the directory of jobs. In that of claims, it also needs `create`. */
+const FINISHING = Perm.read | Perm.delete
 
 export class ClaimsDirectory {
   readonly #home: QueueHome
@@ -71,7 +71,7 @@ export class ClaimsDirectory {
 
   /**
    * Claims have the names of their jobs, with the keys, and a forged one blocks its job. So their directory is as closed as that of the
-   * jobs, if this client can copy its ACL. Whoever may delete jobs is a worker, and may also claim. Null if the jobs' directory is gone.
+   * jobs, if this client can copy its ACL. Whoever may read and delete jobs is a worker, and may also claim. Null if `entries` is gone.
    */
   async #aclLikeJobs(signal: AbortSignal | null): Promise<readonly Acl[] | null> {
     const { zk, paths } = this.#home
@@ -79,7 +79,7 @@ export class ClaimsDirectory {
       const acl = await retryAcrossSessions(zk, signal, () => lastingAcl(zk, paths.entries))
       // An ACL without any worker is a mistake, and its copy would stop the queue even after that is corrected.
       if (isOpenAcl(acl) || hasHiddenPasswords(acl) || !acl.some(isOfWorker)) return OPEN_ACL
-      return acl.map((entry) => (isOfWorker(entry) ? { ...entry, perms: entry.perms | CLAIMING } : entry))
+      return acl.map((entry) => (isOfWorker(entry) ? { ...entry, perms: entry.perms | Perm.create } : entry))
     } catch (error) {
       if (isZooKeeperError(error, 'NO_NODE')) return null
       if (isZooKeeperError(error, 'NO_AUTH')) return OPEN_ACL
@@ -89,5 +89,5 @@ export class ClaimsDirectory {
 }
 
 function isOfWorker({ perms }: Acl): boolean {
-  return (perms & Perm.delete) !== 0
+  return (perms & FINISHING) === FINISHING
 }

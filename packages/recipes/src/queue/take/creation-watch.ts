@@ -14,6 +14,9 @@ export class CreationWatch {
   /** Resolves at the watch's event. Null unless a call has set the watch since the last event. */
   #event: PromiseWithResolvers<void> | null = null
 
+  /** Views with different chroots name the node differently, and each name has a watch of its own. */
+  readonly #viewsByPath = new Map<string, ZooKeeper>()
+
   /** All calls pass the same callback, which the client registers once. */
   readonly #watch = (): void => {
     this.#event?.resolve()
@@ -27,6 +30,7 @@ export class CreationWatch {
   /** Resolves when the node may exist. */
   async wait(zk: ZooKeeper, path: string, signal: AbortSignal): Promise<void> {
     this.#callCount += 1
+    this.#viewsByPath.set(path, zk)
     let reading: Promise<unknown> = Promise.resolve()
     try {
       for (;;) {
@@ -38,14 +42,17 @@ export class CreationWatch {
       }
     } finally {
       // A cancelled call's read may still set the watch.
-      void Promise.allSettled([reading]).then(() => this.#leave(zk, path))
+      void Promise.allSettled([reading]).then(() => this.#leave())
     }
   }
 
-  #leave(zk: ZooKeeper, path: string): void {
+  #leave(): void {
     this.#callCount -= 1
-    if (this.#callCount > 0 || this.#event === null) return
+    if (this.#callCount > 0) return
+    if (this.#event !== null) {
+      for (const [path, zk] of this.#viewsByPath) hooksOf(zk).forgetWatch(path, this.#watch)
+    }
     this.#event = null
-    hooksOf(zk).forgetWatch(path, this.#watch)
+    this.#viewsByPath.clear()
   }
 }

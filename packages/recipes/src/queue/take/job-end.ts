@@ -11,6 +11,7 @@ import {
   ZooKeeperError,
 } from '@tskeeper/client'
 import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
+import { isOpenAcl } from '@tskeeper/protocol'
 import { ensureDirectory, parentPathOf } from '../../nodes/directory.ts'
 import { hasHiddenPasswords, lastingAcl, nearestAcl } from '../../nodes/existing-acl.ts'
 import { GuardedEphemeralWrite } from '../../nodes/guarded-write.ts'
@@ -164,14 +165,17 @@ class JobEnd {
     const acl = await lastingAcl(this.#zk, path)
     if (!hasHiddenPasswords(acl)) return acl
     if (this.#queue.acl !== OPEN_ACL) return this.#queue.acl
-    // Detect ACL inheritance (`acl.inherit`): we created the claim with the open ACL, so any other initial ACL was inherited.
-    const inherited = await Promise.all([
-      this.#zk.getAcl(this.#job.claim.node.path).then((claim) => (claim.stat.aversion === 0 ? claim.acl : null)),
-      ...targets.map((target) => nearestAcl(this.#zk, parentPathOf(target))),
-    ])
-    if (inherited.every((other) => JSON.stringify(other) === JSON.stringify(acl))) return OPEN_ACL
+    const inherited = await Promise.all(targets.map((target) => nearestAcl(this.#zk, parentPathOf(target))))
+    if (inherited.every((other) => isSameAcl(other, acl)) && (await this.#hasClaimInherited())) return OPEN_ACL
     const message = `the ACL of ${path} cannot be copied without the permission admin: give the queue the option acl`
     throw new ZooKeeperError('NO_AUTH', message, { path })
+  }
+
+  /** Shows that the servers have `acl.inherit`: we created the claim with the open ACL, but it has the closed one of its directory. */
+  async #hasClaimInherited(): Promise<boolean> {
+    const { path } = this.#job.claim.node
+    const [claim, directoryAcl] = await Promise.all([this.#zk.getAcl(path), lastingAcl(this.#zk, parentPathOf(path))])
+    return claim.stat.aversion === 0 && !isOpenAcl(claim.acl) && isSameAcl(claim.acl, directoryAcl)
   }
 
   async #isJobGone(): Promise<boolean> {
@@ -179,6 +183,10 @@ class JobEnd {
     // A node created after our claim is the same job, recreated by `requeue`. The original is then gone.
     return stat === null || stat.czxid > this.#job.claim.node.czxid
   }
+}
+
+function isSameAcl(left: readonly Acl[], right: readonly Acl[]): boolean {
+  return JSON.stringify(left) === JSON.stringify(right)
 }
 
 function isLoss(error: unknown): boolean {

@@ -73,11 +73,11 @@ const RELEASE: Rule = {
 /**
  * A queue job that this client has claimed. No other client has it as long as `signal` is not aborted.
  *
- * `retry` and `fail` move the job in one transaction. It keeps its data and ACL, and gets a new `path`. They reject if a hard
- * quota does not allow the copy, as on Apache's servers, or if the job is within about 1 KB plus four times its full path of `jute.maxbuffer`. `process` then
- * holds the claim for the delay. Near a count quota or with a `runningMax`, other jobs need that claim, so it releases the job and skips
- * it instead. Other workers may then take it before its delay is over. An exhausted job that cannot be moved is always skipped.
- * Afterwards, that worker takes such a job as if it were at the end of the queue. Each worker's tries count toward a `rate`.
+ * `retry` and `fail` move the job in one transaction. It keeps its data and ACL, and gets a new `path`. They reject if a hard quota does
+ * not allow the copy, as on Apache's servers, or if the job is within about 1 KB plus four times its full path of `jute.maxbuffer`.
+ * `process` then holds the claim for the delay. Near a count quota or with a `runningMax`, other jobs need that claim, so it releases the
+ * job and skips it instead. Other workers may then take it before its delay is over. An exhausted job that cannot be moved is always
+ * skipped. Afterwards, that worker takes such a job as if it were at the end of the queue. Each worker's tries count toward a `rate`.
  *
  * Give producers and workers the same option `acl`: a worker without the permission `admin` needs it to move jobs whose
  * ACL has password hashes, unless the servers let them inherit it (`acl.inherit`). At a hard count quota, or without the permissions
@@ -87,7 +87,7 @@ export class TakenEntry implements AsyncDisposable {
   static readonly #addFields = makeOwnGetters(this.prototype, 'signal', 'fencingToken')
 
   readonly data: Uint8Array
-  /** The job's node: the same for every client that takes this job, until a `retry` or a queue with `attemptsMax` renames it. */
+  /** The job's node: the same for every client that takes this job, until it is renamed, as by a retry. Its `id` never changes. */
   readonly path: string
   /** How often workers have taken the job, including this time: 1 at first. kazoo's attempts do not count. */
   readonly attempt: number
@@ -250,8 +250,8 @@ export class TakenEntry implements AsyncDisposable {
    * Puts the job back, to be taken again after `delayMs`. Workers take the jobs behind it meanwhile. After the last attempt
    * that `attemptsMax` allows, it does the same as `fail`. It rejects as `acknowledge` does, and the job is never lost or doubled.
    *
-   * With a delay, the job joins the queue anew when it is due: it runs after the jobs of its priority that were put before that time,
-   * and before later ones. So jobs that keep failing cannot starve the others. With a `delayMs` of 0, it keeps its old position.
+   * With a delay, the job joins the queue anew when it is due: it runs as soon as the next job of its priority is one that was put, or
+   * became due, after that time. So jobs that keep failing cannot starve the others. With a `delayMs` of 0, it keeps its old position.
    *
    * The delay depends on the workers' clocks. kazoo's `LockingQueue` ignores delays and `attemptsMax`.
    */

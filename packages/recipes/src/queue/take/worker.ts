@@ -29,8 +29,8 @@ import { FULL_TARGET_MS, logFieldsOf, type TakenEntry } from './taken-entry.ts'
 /** One attempt at a job. */
 export interface JobContext extends Pick<TakenEntry, 'id' | 'path' | 'attempt' | 'firstDueMs' | 'fencingToken'> {
   /**
-   * Aborted when the claim is lost, and with `TIMEOUT` when the time is up. A shutdown does not abort it. If the job is cancelled and its
-   * handler still runs 2 s later, the handler is abandoned, as after `timeoutMs`.
+   * Aborted when the claim is lost, and with `TIMEOUT` when the time is up. A shutdown does not abort it. If somebody cancels the job or
+   * deletes its claim, and the handler still runs 2 s later, the handler is abandoned, as after `timeoutMs`.
    */
   readonly signal: AbortSignal
   /**
@@ -297,12 +297,12 @@ export class Worker<T> implements WorkerSlots {
     this.#free(slot)
   }
 
-  /** After a `cancel`, the job never runs again, so a handler that hangs need not keep its slot. */
+  /** Somebody has given up on this attempt, usually with `cancel`. So a handler that hangs must not keep its slot. */
   #abandonSoon(slot: Slot): void {
     if (slot.state !== 'running' || !this.#slots.has(slot)) return
     slot.abandoning = afterDeadline(this.#zk.runtime, GRACE_MS, () => {
       if (slot.state !== 'running') return
-      const message = `the handler of the cancelled job ${slot.job.path} has ignored its signal, and is abandoned`
+      const message = `the job ${slot.job.path} was cancelled or released by another client: its handler has ignored its signal, and is abandoned`
       loggerOf(this.#zk).error(message, logFieldsOf(slot.job.path))
       this.#free(slot)
     })
@@ -402,18 +402,23 @@ export class Worker<T> implements WorkerSlots {
     if ((isShuttingDown && wishedMs === 0) || isAbortBy(error, this.#options.signal))
       return this.#return(slot, this.#source.giveBack(job))
     const excusing = this.#hasShutdownJustBegun ? expectingErrors(() => job.excuse()) : null
-    if (excusing !== null) {
-      report('keeps its attempt, because the shutdown may have caused the error')
-      return this.#return(
-        slot,
-        excusing.catch(() => this.#source.giveBack(job)),
-      )
-    }
+    if (excusing !== null) return this.#return(slot, this.#excuse(job, excusing, report))
     const { delayMs, reportFault } = this.#backoff(job, error)
     const isLast = delayMs === null || attempt >= this.#source.attemptsMax
     report(isLast ? `moves to ${this.#source.path}/failed` : `runs again in ${Math.ceil(delayMs)} ms`)
     reportFault?.()
     return this.#retry(slot, error, delayMs)
+  }
+
+  /** A job's name counts its excuses. So if it cannot be renamed, the attempt counts, or a failing job could run for ever. */
+  async #excuse(job: TakenEntry, excusing: Promise<void>, report: (next: string) => void): Promise<void> {
+    try {
+      await excusing
+      report('keeps its attempt, because the shutdown may have caused the error')
+    } catch {
+      report('returns to the queue')
+      await job.release()
+    }
   }
 
   /** Libraries report an aborted signal with errors of their own, which nothing but the time connects with the shutdown. */
