@@ -81,7 +81,7 @@ export class JobIndex {
   readonly byTime: RowList
   /** The free jobs that were delayed or put back, by the time in their names. */
   readonly byRetryTime: RowList
-  /** All jobs, with the copies of one side by side. An id begins with its time, so this also tells the oldest job. */
+  /** All jobs. Those with the same id are neighbours. An id begins with its time, so this also tells the oldest job. */
   readonly byId: RowList
   private readonly byKey: RowList
   private readonly lists: readonly RowList[]

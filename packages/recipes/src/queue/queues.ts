@@ -290,7 +290,7 @@ abstract class Queue<T> implements TakeSide {
 
   /**
    * Iterates over the jobs that are in a state when the iteration begins, without taking them. Delayed jobs come in the order of their due
-   * times, and others in the queue's order. Jobs that end meanwhile are left out.
+   * times, and others by their places, where a retry has its old one. Jobs that end meanwhile are left out.
    *
    * It reads the names in pages, and 32 payloads at a time. For pages of your own, pass `limit` and `after`.
    */

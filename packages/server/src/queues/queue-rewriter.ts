@@ -89,6 +89,7 @@ export class QueueRewriter {
     // The reply shows names, so the caller must be allowed to list them. A plain check gives the right error.
     const unreadable = [path, ...(claim === undefined ? [] : [claimsPath])].find((each) => !mayRead(changes, each))
     const queue = unreadable === undefined ? this.queues.open(path) : null
+    // The check's version decides the caller's error: BAD_ARGUMENTS says "try again", and BAD_VERSION "use the fallback".
     const version = queue === 'building' ? CHECK_STAT_PROBE_VERSION : queue === 'refused' ? QUEUE_MARKER : -1
     const ending = checkOf(unreadable ?? path, version)
     for (const part of parts) if (isMarker(part) && part.request.path === path) replacements.set(part, [ending])

@@ -1,5 +1,5 @@
 // How a client's idle calls wait for a queue's jobs. The member keeps one place for each connection in its wait queue, so the calls share
-// that place. The member's event wakes the first of them, and each call that leaves wakes those behind it.
+// that place. The member's event wakes the first of them, and a call that leaves wakes the next if jobs may be left.
 
 import type { ZooKeeper } from '@tskeeper/client'
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'

@@ -1,7 +1,7 @@
 // A client's receipt in one queue: the ephemeral node that tells whether a put was applied.
 //
-// After a lost reply, looking for the job is not enough: a worker may already have finished it, and it would be added twice. So each
-// transaction that adds jobs begins with a versioned write to the receipt. After a lost reply the client repeats the same transaction. It
+// After a lost reply, looking for the job is not enough: a worker may already have finished it, and it would be added twice. So the
+// transaction of a `put` begins with a versioned write to the receipt. After a lost reply the client repeats the same transaction. It
 // succeeds if the first one was not applied, and fails with BAD_VERSION if it was.
 
 import { type Acl, makeUuid, retries, TransactionError, type TransactionOperation, type ZooKeeper } from '@tskeeper/client'

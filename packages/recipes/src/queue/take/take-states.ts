@@ -38,6 +38,7 @@ export const REST_MS = 100
  *   deferred    crash isolation holds all due jobs back
  *   rivals      other workers claim by name, too
  *   refused     the servers have refused the leader's claims
+ *   paused      the fallback has seen a pause
  *   no space    a quota, a full memory or an ACL keeps it from claiming or from waiting
  *   again       nothing, as after a lost connection
  */
@@ -58,6 +59,7 @@ export interface WorkerSlots {
   rest?(): void
 }
 
+/** After a finding that is not listed, the call starts again with its route's first state. */
 const NEXT: Readonly<Record<TakeState, Partial<Record<Finding, TakeState>>>> = {
   asking: { free: 'claiming', none: 'waiting' },
   claiming: { free: 'claiming', none: 'waiting', refused: 'naming' },
