@@ -73,6 +73,11 @@ export function fitsCompactRecord(nameLength: number, dataLength: number): boole
   return nameLength > 0 && nameLength <= NAME_BYTES_MAX && nameLength + dataLength <= CONTENT_BYTES_MAX
 }
 
+/** The bytes of a compact node's record and block. */
+export function compactNodeBytes(nameLength: number, dataLength: number): number {
+  return RECORD_BYTES + nameLength + dataLength
+}
+
 export class CompactNodeTable {
   readonly records: RecordPages
   private readonly pages: readonly DataView[]

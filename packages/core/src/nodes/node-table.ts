@@ -8,7 +8,7 @@ import type { MemoryLayoutChange, MemoryLayoutListener } from '../lib/page-memor
 import { PageMemory } from '../lib/page-memory.ts'
 import { RecordPages } from '../lib/record-pages.ts'
 import { SlabStore } from '../lib/slab-store.ts'
-import { CompactNodeTable, fitsCompactRecord, isCompactNode } from './compact-node-table.ts'
+import { CompactNodeTable, compactNodeBytes, fitsCompactRecord, isCompactNode } from './compact-node-table.ts'
 import {
   CHILD_COUNT,
   CTIME,
@@ -20,6 +20,8 @@ import {
   FLAG_NULL_DATA,
   FLAGS,
   KIND,
+  KIND_CONTAINER,
+  KIND_EPHEMERAL,
   KIND_PERSISTENT,
   MTIME,
   MZXID,
@@ -50,6 +52,12 @@ const SLASH = 0x2f
 
 /** The longest path in bytes. Its length is stored in 16 bits. */
 export const PATH_BYTES_MAX = 65535
+
+/** The bytes of the record and blocks of a node with these lengths. `nameLength` is 0 for a node that cannot be compact. */
+export function nodeBytes(pathLength: number, nameLength: number, dataLength: number): number {
+  if (fitsCompactRecord(nameLength, dataLength)) return compactNodeBytes(nameLength, dataLength)
+  return RECORD_BYTES + pathLength + dataLength
+}
 
 export class NodeTable {
   readonly slabs: SlabStore
@@ -104,13 +112,30 @@ export class NodeTable {
 
   /**
    * Whether a node with these lengths fits into freed memory, after `waitingCount` pending changes have each taken a share. `nameLength` is
-   * 0 for a node that cannot be compact. Only a free record of the node's own kind, compact or full, counts. One of the other kind would
-   * never be used up, so this check would pass for any number of nodes.
+   * 0 for a node that cannot be compact. Only a free record of the node's own kind, compact or full, counts. The pending view uses the
+   * same free lists, so this check alone may pass for any number of nodes: see tree/freed-memory.ts.
    */
   hasFree(pathLength: number, nameLength: number, dataLength: number, waitingCount = 0): boolean {
     const { slabs, compact, records } = this
     if (fitsCompactRecord(nameLength, dataLength)) return compact.records.hasFree && slabs.hasFree(nameLength + dataLength)
     return records.hasFree && slabs.hasFree(pathLength) && slabs.hasFree(dataLength, waitingCount)
+  }
+
+  /** The bytes of the node's record and blocks. */
+  bytesOf(node: number): number {
+    if (isCompactNode(node)) return compactNodeBytes(this.compact.nameLength(node), this.compact.dataLength(node))
+    return nodeBytes(this.pathLength(node), 0, this.getInt(node, DATA_LENGTH))
+  }
+
+  /** The bytes that the node gains by getting a full record. 0 if it has one. */
+  expansionBytes(node: number): number {
+    return isCompactNode(node) ? nodeBytes(this.pathLength(node), 0, this.compact.dataLength(node)) - this.bytesOf(node) : 0
+  }
+
+  /** Whether the node is ephemeral or a container. */
+  isTransient(node: number): boolean {
+    const kind = this.kind(node)
+    return kind === KIND_EPHEMERAL || kind === KIND_CONTAINER
   }
 
   /**

@@ -41,6 +41,7 @@ import { linkChild, nextInPreorder, replaceChild, unlinkChild } from '../nodes/n
 import { NodeTable } from '../nodes/node-table.ts'
 import { SequenceCounters } from '../nodes/sequence-counters.ts'
 import { TreeDigest } from '../nodes/tree-digest.ts'
+import { FreedMemory } from './freed-memory.ts'
 import { LongReadTracker } from './long-read-tracker.ts'
 import { TreeMemoryCompaction } from './memory-compaction.ts'
 import type { NewNode } from './new-node.ts'
@@ -85,6 +86,7 @@ export class DataTree implements TreeAccess {
   nodeCount = 0
   /** Bytes of all paths and data. */
   dataBytes = 0
+  readonly freed: FreedMemory = new FreedMemory()
   readonly root: number
   /** The number of nodes whose parent is ephemeral. Only log replay over a fuzzy snapshot creates such nodes. */
   belowEphemeralCount = 0
@@ -341,6 +343,7 @@ export class DataTree implements TreeAccess {
     if (node.kind === KIND_EPHEMERAL) this.ephemerals.add(node.owner, created)
     if (this.cursors.size > 0) for (const cursor of this.cursors) cursor.nodeAdded?.(created)
     this.nodeCount++
+    this.freed.noteGrowth(this.nodes.bytesOf(created), this.nodes.isTransient(created))
     this.dataBytes += node.pathLength + (node.dataLength > 0 ? node.dataLength : 0)
     if (this.onResize !== null) this.onResize(created, 1, Math.max(node.dataLength, 0))
     return created
@@ -391,6 +394,7 @@ export class DataTree implements TreeAccess {
     const { nodes } = this
     const growth = (length < 0 ? 0 : length) - nodes.getInt(treeNode, DATA_LENGTH)
     this.dataBytes += growth
+    this.freed.noteGrowth(growth, nodes.isTransient(treeNode))
     const node = this.expand(treeNode, false)
     nodes.setData(node, source, start, length)
     if (nodes.hasFlag(node, FLAG_IN_DIGEST)) this.checksums.refreshContentCrc(node, source, start, length)
@@ -411,6 +415,7 @@ export class DataTree implements TreeAccess {
   expand(node: number, keepsData = true): number {
     if (!isCompactNode(node)) return node
     const { nodes } = this
+    this.freed.noteGrowth(nodes.expansionBytes(node), false)
     const full = nodes.allocate()
     nodes.expand(node, full)
     this.checksums.setPathCrc(full)
@@ -496,6 +501,7 @@ export class DataTree implements TreeAccess {
     assert(nodes.getInt(node, FIRST_CHILD) === 0, 'a node must have no children when it is removed')
     this.digest.replace(nodes.getUint(node, DIGEST), 0)
     this.dataBytes -= nodes.pathLength(node) + nodes.getInt(node, DATA_LENGTH)
+    this.freed.noteGrowth(-nodes.bytesOf(node), nodes.isTransient(node))
     this.nodeCount--
     assert(this.nodeCount > 0 && node !== this.root, 'the root must not be removed')
     if (this.onResize !== null) this.onResize(node, -1, 0 - nodes.getInt(node, DATA_LENGTH))

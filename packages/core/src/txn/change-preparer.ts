@@ -38,7 +38,7 @@ import type { Database } from '../database/database.ts'
 import { type ByteArea, byteAreaOf, copyBytes, hasNul, newByteArea, writeSlice } from '../lib/byte-area.ts'
 import type { ReconfigValidator } from '../membership/reconfig.ts'
 import { ChangeHints } from '../nodes/change-hints.ts'
-import { isCompactNode } from '../nodes/compact-node-table.ts'
+import { fitsCompactRecord, isCompactNode } from '../nodes/compact-node-table.ts'
 import {
   ACL_ID,
   AVERSION,
@@ -61,10 +61,11 @@ import {
   STORED_OWNER,
   VERSION,
 } from '../nodes/node-fields.ts'
-import { PATH_BYTES_MAX } from '../nodes/node-table.ts'
+import { nodeBytes, PATH_BYTES_MAX } from '../nodes/node-table.ts'
 import { isValidQuotaWrite, type QuotaViolation, quotaHeapBytes, quotaTargetPathOf } from '../tree/quota-table.ts'
 import { CONFIG_PATH, isBelowZookeeperNode, isMemberReplacementPath, isUndeletablePath } from '../tree/reserved-paths.ts'
 import { JobRoom, type WriteKind } from './job-room.ts'
+import { MemoryReuse } from './memory-reuse.ts'
 import { PendingTreeView } from './pending-view.ts'
 
 export interface PreparerOptions {
@@ -99,7 +100,7 @@ export interface MemoryHeadroom {
   take(bytes: number): boolean
   /** Whether the small memory reserve can supply `bytes` that `take` has refused. */
   takeAllowance?(bytes: number): boolean
-  /** Like `takeAllowance`, for a job's end. It has freed as much, but perhaps in blocks of another size. */
+  /** Like `takeAllowance`, for a job's end, which has freed as much in blocks of perhaps another size, and for a node's first setACL. */
   takeForJobEnd?(bytes: number): boolean
   /** Like `take`, for a new ACL or quota. Both are on the JavaScript heap, where the existing ones use `heldBytes`. */
   takeAcl(bytes: number, heldBytes: number): boolean
@@ -135,6 +136,7 @@ export class ChangePreparer {
   /** The paths of `acl.inherit`, or null if there are none. */
   private readonly inheriting: AclInheritancePaths | null
   private readonly jobRoom: JobRoom
+  private readonly reuse: MemoryReuse
 
   // The following fields describe the request that is being prepared.
   requester: Requester = SERVER_REQUESTER
@@ -160,6 +162,7 @@ export class ChangePreparer {
     this.inheriting = options.inheritingPaths?.length ? new AclInheritancePaths(options.inheritingPaths) : null
     this.view = new PendingTreeView(database.tree)
     this.jobRoom = new JobRoom(database, this.view)
+    this.reuse = new MemoryReuse(database)
   }
 
   /** Begins a transaction at `out.position`. */
@@ -243,7 +246,8 @@ export class ChangePreparer {
     if (!this.isWithinQuota(input, kind, path.bytes, start, length, size)) return ErrorCode.QUOTA_EXCEEDED
     const mayBeCompact = kind === 'other' && type !== Op.createTTL
     if (
-      !this.hasMemory(length, mayBeCompact ? length - 1 - tree.parentLength : 0, size) &&
+      !this.hasNewMemory(length, size) &&
+      !this.reusesForCreate(parent, kind, length, mayBeCompact ? length - 1 - tree.parentLength : 0, size) &&
       !this.hasAllowance(kind, length, size) &&
       !this.hasMemoryOfJob(input, length, size)
     )
@@ -446,8 +450,14 @@ export class ChangePreparer {
     if (expected !== -1 && expected !== version) return ErrorCode.BAD_VERSION
     // The first change expands a compact node to a full record. That needs memory, unless shorter data frees more than the record
     // takes.
-    const needsMemory = isCompactNode(node) ? size - growth < 2 * (RECORD_BYTES + length + size) : growth > 0
-    if (needsMemory && !this.hasMemory(length, 0, size) && !this.hasMemoryOfJob(input, length, size)) return NO_MEMORY
+    const needsMemory = this.expansionBytes(node) > 0 ? size - growth < 2 * (RECORD_BYTES + length + size) : growth > 0
+    if (
+      needsMemory &&
+      !this.hasNewMemory(length, size) &&
+      !this.reusesForSet(node, length, size) &&
+      !this.hasMemoryOfJob(input, length, size)
+    )
+      return NO_MEMORY
 
     const newVersion = versionAfter(version)
     // The transaction record starts with the same path and data as the request.
@@ -482,7 +492,7 @@ export class ChangePreparer {
     if (!this.isAllowed(node, Perm.admin)) return ErrorCode.NO_AUTH
     const aversion = nodes.getInt(node, AVERSION)
     if (expected !== -1 && expected !== aversion) return ErrorCode.BAD_VERSION
-    if (!this.hasMemoryForAcl(acl)) return NO_MEMORY
+    if (!this.hasMemoryForAcl(acl) || !this.hasMemoryToExpand(node)) return NO_MEMORY
 
     const newVersion = versionAfter(aversion)
     out.writeInt(length)
@@ -546,13 +556,44 @@ export class ChangePreparer {
     )
   }
 
-  /**
-   * Whether there is memory for a node with these lengths. Space freed by deleted nodes is available even at the memory limit.
-   */
-  private hasMemory(pathLength: number, nameLength: number, dataLength: number): boolean {
+  /** Whether the memory limit admits a node with these lengths. */
+  private hasNewMemory(pathLength: number, dataLength: number): boolean {
     const { memory } = this.options
-    if (memory === undefined || memory.take(RECORD_BYTES + pathLength + dataLength)) return true
-    return this.database.tree.nodes.hasFree(pathLength, nameLength, dataLength, this.view.waitingCount)
+    return memory === undefined || memory.take(RECORD_BYTES + pathLength + dataLength)
+  }
+
+  /** Whether a new node fits into freed memory, which is available even at the memory limit. A first child also expands its parent. */
+  private reusesForCreate(parent: number, kind: WriteKind, pathLength: number, nameLength: number, dataLength: number): boolean {
+    const { nodes } = this.database.tree
+    if (!nodes.hasFree(pathLength, nameLength, dataLength, this.view.waitingCount)) return false
+    const parentBytes = this.expansionBytes(parent)
+    const isTransient = kind !== 'other' && parentBytes === 0
+    return this.reuse.take(nodeBytes(pathLength, nameLength, dataLength) + parentBytes, isTransient, this.zxid)
+  }
+
+  /** Like `reusesForCreate`, for a node's new data. */
+  private reusesForSet(node: number, pathLength: number, dataLength: number): boolean {
+    const { nodes } = this.database.tree
+    if (!nodes.hasFree(pathLength, 0, dataLength, this.view.waitingCount)) return false
+    const growth = dataLength - nodes.getInt(node, DATA_LENGTH)
+    return this.reuse.take(growth + this.expansionBytes(node), nodes.isTransient(node), this.zxid)
+  }
+
+  /** Whether a node may get a full record for its new ACL. Permissions must stay changeable at the limit, so the reserve may supply it. */
+  private hasMemoryToExpand(node: number): boolean {
+    const { memory } = this.options
+    const bytes = this.expansionBytes(node)
+    if (memory === undefined || bytes === 0) return true
+    return memory.take(bytes) || this.reuse.take(bytes, false, this.zxid) || memory.takeForJobEnd?.(bytes) === true
+  }
+
+  /** The most bytes that the node's next change adds by expanding it. A pending create has a full record, but its node may be compact. */
+  private expansionBytes(node: number): number {
+    const { nodes } = this.database.tree
+    if (isCompactNode(node)) return nodes.expansionBytes(node)
+    if (this.view.treeNodeOf(node) !== 0 || nodes.kind(node) !== KIND_PERSISTENT) return 0
+    const isUnchanged = nodes.getInt(node, VERSION) === 0 && nodes.getInt(node, PERSISTED_CVERSION) === 0
+    return isUnchanged && fitsCompactRecord(1, nodes.getInt(node, DATA_LENGTH)) ? RECORD_BYTES + nodes.pathLength(node) : 0
   }
 
   /** Whether the create may use the memory reserve. A queue consumer needs an empty ephemeral node and its container to delete a job. */

@@ -35,6 +35,9 @@ const EXEMPT_NODES_MAX = 16
 /** Directories outlast their jobs, so they leave the last exempt nodes to a claim and its attempt. */
 const EXEMPT_DIRECTORIES_MAX = EXEMPT_NODES_MAX - 2
 
+/** How much longer than the job's own path that of its successor may be at no charge. The names of retries and failed jobs are longer. */
+const PATH_SLACK_BYTES = 128
+
 /** The directories that a worker creates to claim, fail or requeue a job. It needs one only while the node `whileUsed` has children. */
 const WORKER_DIRECTORIES = [
   { suffix: `/${CLAIMS_DIRECTORY}`, whileUsed: `/${ENTRIES_DIRECTORY}` },
@@ -133,7 +136,9 @@ export class JobRoom {
   takeMemoryCredit(request: Uint8Array, pathLength: number, dataLength: number): boolean {
     const credit = this.endedJob(request)?.memoryCredit
     if (credit === undefined) return false
-    const bytes = credit.nodes > 0 ? dataLength : RECORD_BYTES + pathLength + dataLength
+    const coveredPathLength = this.jobEnd - this.jobStart + PATH_SLACK_BYTES
+    const nodeBytes = credit.nodes > 0 ? Math.max(pathLength - coveredPathLength, 0) : RECORD_BYTES + pathLength
+    const bytes = nodeBytes + dataLength
     if (bytes > credit.bytes) return false
     credit.nodes = 0
     credit.bytes -= bytes

@@ -153,6 +153,9 @@ test.each<[string, number, boolean, MultiPart[]]>([
   ['an end makes several small nodes', OK, true, [...END, create('/app/a', 300), create('/app/b', 300)]],
   ['an end writes to a node', OK, true, [...END, set('/app', 300)]],
   ['an end takes more than it frees', SYSTEM_ERROR, true, [...END, create('/app/a', 500), create('/app/b', 500)]],
+  ['an end makes a node with a slightly longer name', OK, true, [...END, create(`/app/${'x'.repeat(150)}`, JOB_BYTES)]],
+  ['an end spends its bytes on a name', OK, true, [...END, create(`/app/${'x'.repeat(JOB_BYTES)}`)]],
+  ['an end makes a node with a long name', SYSTEM_ERROR, true, [...END, create(`/app/${'x'.repeat(60_000)}`, JOB_BYTES)]],
   ['an end finds half of the reserve in use', SYSTEM_ERROR, false, [...END, create('/app/result', 300)]],
   ['a delete is no end', SYSTEM_ERROR, true, [remove(jobOf(1)), remove(jobOf(2)), create('/app/result', 300)]],
 ])('at full memory, %s: %i', (_, code, hasReserve, parts) => {
