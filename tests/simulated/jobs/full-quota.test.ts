@@ -15,7 +15,7 @@ const FIRST_SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
 const SEEDS = Array.from({ length: Number(process.env['TSKEEPER_JOB_RUNS'] ?? 1) }, (_, index) => FIRST_SEED + index)
 const ROOT = '/shop'
 const QUOTA = `/zookeeper/quota${ROOT}`
-const EXEMPT_NODES_MAX = 16
+const EXEMPT_NODES_MAX = 64
 const JOB_BYTES = 20
 /** A worker that finds no room backs off for up to a second. */
 const IDLE_MS_MAX = 3_000
@@ -30,7 +30,7 @@ interface Shape {
 
 const LONG: Shape = { pipelineCount: 1, stageCount: 3, jobCount: 12 }
 /** More queues than the exempt nodes can serve at once. */
-const WIDE: Shape = { pipelineCount: 20, stageCount: 1, jobCount: 2 }
+const WIDE: Shape = { pipelineCount: 80, stageCount: 1, jobCount: 2 }
 
 /** What the workers have seen of one queue. */
 class Stage {

@@ -31,9 +31,11 @@ import type { QuotaViolation } from '../tree/quota-table.ts'
 import type { PendingTreeView } from './pending-view.ts'
 
 /** How far exempt nodes may raise a quota's usage above its limit, pending writes included. */
-const EXEMPT_NODES_MAX = 16
+const EXEMPT_NODES_MAX = 64
 /** Directories outlast their jobs, so they leave the last exempt nodes to a claim and its attempt. */
 const EXEMPT_DIRECTORIES_MAX = EXEMPT_NODES_MAX - 2
+/** The directories for the successors of jobs stop earlier still. Otherwise no worker could create the one that it needs to claim them. */
+const EXEMPT_END_DIRECTORIES_MAX = 48
 
 /** How much longer than the job's own path that of its successor may be at no charge. The names of retries and failed jobs are longer. */
 const PATH_SLACK_BYTES = 128
@@ -149,16 +151,23 @@ export class JobRoom {
     if (kind === 'set' || addedBytes > 0) return false
     const claimedJob = kind === 'ephemeral' ? this.jobOfFirstClaim(path) : null
     const isAttempt = this.claimedJob !== null && path === `${this.claimedJob}/${ATTEMPT_NODE}`
-    const isDirectory = kind === 'container' && (this.endedJob(request) !== null || this.isNeededByWorker(path))
-    if (claimedJob === null && !isAttempt && !isDirectory) return false
+    const claimExcessMax = claimedJob !== null || isAttempt ? EXEMPT_NODES_MAX : 0
+    const excessMax = kind === 'container' ? this.excessMaxOfDirectory(request, path) : claimExcessMax
+    if (excessMax === 0) return false
     this.forgetApplied()
     // A job's end has deleted its claim by now. That only makes room for another exempt node.
     const deletedCount = this.endedJob(request)?.claimQuota === excess.path ? 1 : 0
     const usage = excess.usage + (this.pendingCounts.get(excess.path) ?? 0) - deletedCount
-    if (usage > excess.limit + (isDirectory ? EXEMPT_DIRECTORIES_MAX : EXEMPT_NODES_MAX)) return false
+    if (usage > excess.limit + excessMax) return false
     this.claimedJob = claimedJob
     this.noteCreate(path)
     return true
+  }
+
+  /** How far this container may raise the usage above the limit. 0 if it is not exempt. */
+  private excessMaxOfDirectory(request: Uint8Array, path: string): number {
+    if (this.isNeededByWorker(path)) return EXEMPT_DIRECTORIES_MAX
+    return this.endedJob(request) === null ? 0 : EXEMPT_END_DIRECTORIES_MAX
   }
 
   private takeQuotaCredit(request: Uint8Array, { kind, path, addedBytes, excess }: RefusedWrite): boolean {

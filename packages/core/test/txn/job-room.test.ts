@@ -102,24 +102,30 @@ test('an end grants no permission, and its credit ends with it', () => {
   expect(codeOf(bench.multi(create('/app/result')))).toBe(QUOTA_EXCEEDED)
 })
 
-test('directories leave two exempt nodes to a claim', () => {
+test('the directories of ends leave exempt nodes to those of workers, which leave two to a claim', () => {
   const bench = withQueues()
+  const queues = Array.from({ length: 14 }, (_, index) => `/app/q${index}`)
+  for (const queue of queues) bench.run(bench.multi(create(queue), create(`${queue}/entries`), create(jobOf(0, queue))))
   const { count } = limit(bench, '/app')
-  const containers = Array.from({ length: 15 }, (_, index) => create(`/app/${index}`, 0, container))
-  const end = bench.multi(...END, ...containers, create('/app/result'))
+  const containers = Array.from({ length: 50 }, (_, index) => create(`/app/${index}`, 0, container))
+  const wideEnd = bench.multi(...END, ...containers, create('/app/result'))
+  bench.apply(wideEnd)
+  expect(codeOf(wideEnd)).toBe(QUOTA_EXCEEDED)
+  const end = bench.multi(...END, ...containers.slice(1), create('/app/result'))
   bench.apply(end)
+  expect(queues.map((queue) => bench.run(bench.create(`${queue}/taken`, '', container)))).toEqual(queues.map(() => OK))
   const directory = bench.multi(create('/app/new/taken', 0, container))
   const claim = bench.multi(create(claimOf(1), 0, ephemeral), create(`${jobOf(1)}/_tskeeper_attempt`))
   const surplus = bench.multi(create(claimOf(0, '/app/idle'), 0, ephemeral))
   expect([end, directory, claim, surplus].map(codeOf)).toEqual([OK, QUOTA_EXCEEDED, OK, QUOTA_EXCEEDED])
   bench.apply(directory, claim, surplus)
-  expect(usageOf(bench).count).toBe(count + 16)
+  expect(usageOf(bench).count).toBe(count + 64)
 })
 
-test('no order of claims, ends and commits raises a full quota by more than 16 nodes, or by a byte', async () => {
+test('no order of claims, ends and commits raises a full quota by more than 64 nodes, or by a byte', async () => {
   const step = fc.record({
     queue: fc.constantFrom('/app/q', '/app/idle', '/app/new'),
-    containerCount: fc.nat(8),
+    containerCount: fc.nat(32),
     sizes: fc.array(fc.constantFrom(0, JOB_BYTES, JOB_BYTES + 1), { maxLength: 1 }),
     commits: fc.boolean(),
   })
@@ -142,10 +148,10 @@ test('no order of claims, ends and commits raises a full quota by more than 16 n
         expect(usageOf(bench).bytes).toBeLessThanOrEqual(limits.bytes)
       }
     }
-    expect(peak).toBeLessThanOrEqual(16)
+    expect(peak).toBeLessThanOrEqual(64)
   })
   await fc.assert(property, { numRuns: 40 })
-  expect(peak).toBeGreaterThanOrEqual(14)
+  expect(peak).toBeGreaterThanOrEqual(48)
 })
 
 test.each<[string, number, boolean, MultiPart[]]>([
