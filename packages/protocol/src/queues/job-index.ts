@@ -19,10 +19,7 @@ import {
 } from '../layouts/queue.ts'
 import { type JobRow, JobRows, RowState } from './job-rows.ts'
 import { type ListRules, RowList } from './row-list.ts'
-import { Pace } from './sorting.ts'
-
-/** Reading a name costs about as much as this many comparisons. */
-const NAME_COST = 64
+import { NAME_COST, Pace } from './sorting.ts'
 
 /** A child of the directory of jobs. */
 export interface JobNode {

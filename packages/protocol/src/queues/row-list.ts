@@ -5,7 +5,7 @@
 
 import { assert } from '../basics/assert.ts'
 import type { JobRow, JobRows, RowState } from './job-rows.ts'
-import { firstIndex, type Pace, sortByKeyInSteps, sortInSteps } from './sorting.ts'
+import { firstIndex, NAME_COST, type Pace, sortByKeyInSteps, sortInSteps } from './sorting.ts'
 
 /** A block is split when it is full. Neighbours are joined when they would fill half a block, so blocks stay a quarter full. */
 const BLOCK_ROWS = 256
@@ -217,7 +217,14 @@ export class RowList {
     if (rows.length > BLOCK_ROWS) {
       for (const keyOf of sortKeys) yield* sortByKeyInSteps(rows, (row) => keyOf(this.rows.at(row)), pace)
     }
-    yield* sortInSteps(rows, (left, right) => this.compare(this.rows.at(left), this.rows.at(right)), pace)
+    const compare = (leftRow: number, rightRow: number): number => {
+      const left = this.rows.at(leftRow)
+      const right = this.rows.at(rightRow)
+      // Jobs with equal numbers are ordered by their names.
+      if (left.sequence === right.sequence && left.idTimeMs === right.idTimeMs) pace.charge(2 * NAME_COST)
+      return this.compare(left, right)
+    }
+    yield* sortInSteps(rows, compare, pace)
   }
 
   /** Fills the empty list with those of the rows that belong in it in this state. They come in the order of their places. */

@@ -25,6 +25,9 @@ export function* merged<T>(
   for (; right !== undefined; right = rights.next().value) yield right
 }
 
+/** Reading a name costs about as much as this many comparisons. */
+export const NAME_COST = 64
+
 /** Tells long work when to pause. Its unit is about the cost of comparing two rows. */
 export class Pace {
   private readonly stepCost: number
@@ -32,6 +35,11 @@ export class Pace {
 
   constructor(stepCost: number) {
     this.stepCost = stepCost
+  }
+
+  /** Records work at a place that cannot pause. The next `spend` includes it. */
+  charge(cost: number): void {
+    this.spent += cost
   }
 
   /** Records work, and returns whether it completes a step. */

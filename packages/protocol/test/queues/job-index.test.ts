@@ -176,3 +176,20 @@ test.each([
     owner.check()
   }
 })
+
+test('no step of a load reads many more names than it may, although all jobs have the same numbers', () => {
+  const nameOf = (node: number): string => `${(node * 7_919) % 2_003}-entry-100-0000000001`
+  const nodes = Array.from({ length: 2_000 }, (_, at) => ({ node: at + 1, name: nameOf(at + 1), ctimeMs: EPOCH_MS }))
+  let readCount = 0
+  const index = new JobIndex((node) => {
+    readCount += 1
+    return nameOf(node)
+  })
+  const readCounts = index.load(nodes, 100).map(() => {
+    const inStep = readCount
+    readCount = 0
+    return inStep
+  })
+  expect(Math.max(...readCounts, readCount)).toBeLessThan(200)
+  expect(index.size).toBe(nodes.length)
+})
