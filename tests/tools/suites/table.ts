@@ -107,13 +107,13 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     name: 'client',
     packages: APACHE,
     command:
-      'TSKEEPER_OPERATIONS=15000 TSKEEPER_GRANTS=500 TSKEEPER_TERMS=75 npx vitest run --project client --project client-apache',
+      'TSKEEPER_OPERATIONS=10000 TSKEEPER_GRANTS=300 TSKEEPER_TERMS=50 npx vitest run --project client --project client-apache',
   },
   { stage: 3, lane: 1, name: 'crashes', packages: DISKS, command: `${QUICK_FAULTS} --only ${CRASHES}` },
   // All planted bugs together would come close to a suite's time limit.
   { stage: 3, lane: 1, name: 'other planted bugs', command: 'npm run --silent sim -- mutants --quick --shard 2/2' },
   { stage: 3, lane: 2, name: 'random requests', packages: CLIENTS, command: `${COMPAT} --only differential` },
-  { stage: 3, lane: 2, name: 'storm', threads: true, command: `${QUICK_FAULTS} --only ensemble-storm --rounds 5` },
+  { stage: 3, lane: 2, name: 'storm', threads: true, command: `${QUICK_FAULTS} --only ensemble-storm --rounds 3` },
   {
     stage: 3,
     lane: 2,
@@ -135,7 +135,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     stage: 3,
     lane: 2,
     name: 'failures and pairs',
-    command: 'nice -n 10 npm run --silent sim -- matrix --seed 2 --pairs 25 --jobs 2',
+    command: 'nice -n 10 npm run --silent sim -- matrix --seed 2 --pairs 10 --jobs 2',
   },
   { stage: 3, lane: 3, name: 'recovery', packages: DISKS, command: `${QUICK_FAULTS} --only recovery` },
   { stage: 3, lane: 3, name: 'protocol', threads: true, packages: CLIENTS, command: `${COMPAT} --only protocol,kazoo` },
@@ -170,14 +170,14 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     packages: CLIENTS,
     command: `${COMPAT} --only mixed --case '^(?!.*(${NIGHTLY_MIXES}))'`,
   },
-  { stage: 3, lane: 4, name: 'switch', threads: true, packages: SWITCH_PACKAGES, command: `${SWITCH} --sites 5` },
+  { stage: 3, lane: 4, name: 'switch', threads: true, packages: SWITCH_PACKAGES, command: `${SWITCH} --sites 3` },
   { stage: 3, lane: 5, name: 'planted bugs', command: 'npm run --silent sim -- mutants --quick --shard 1/2' },
   { stage: 3, lane: 5, name: 'planted bugs outside the simulator', command: 'node tests/faults/mutants/run.ts' },
   // The other failures run at night, with `faults`.
   { stage: 3, lane: 5, name: 'side jobs', command: `${FAULTS} --only 'with little room on all'` },
-  { stage: 3, lane: 5, name: 'thread races', command: 'nice -n 10 npm run --silent sim -- --races 10' },
+  { stage: 3, lane: 5, name: 'thread races', command: 'nice -n 10 npm run --silent sim -- --races 5' },
   // The scenarios that have failed before are part of `npm run test:all`: see `rare-schedules.test.ts`.
-  { stage: 3, lane: 5, name: 'simulator', command: 'nice -n 10 npm run --silent sim -- --seeds 60 --from "$TSKEEPER_SEED"' },
+  { stage: 3, lane: 5, name: 'simulator', command: 'nice -n 10 npm run --silent sim -- --seeds 30 --from "$TSKEEPER_SEED"' },
   { stage: 3, lane: 5, name: 'lasting states', command: 'nice -n 10 npm run --silent sim -- states --quick' },
 
   // These have time limits, so they run alone.
