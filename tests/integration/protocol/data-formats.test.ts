@@ -171,11 +171,14 @@ test.each(WITH_RECIPES)('a queue of %s keeps its entries, their attempts and its
     return [decodeText(entry.data), entry.attempt]
   }
   const mails = new FifoQueue(zk, '/mails')
-  expect([await takeFrom(mails), await takeFrom(mails), await takeFrom(mails)]).toEqual([
-    ['retried', 2],
+  const retried = ['retried', 2]
+  const others = [
     ['released', 2],
     ['new', 1],
-  ])
+  ]
+  // These releases gave a due time even to a retry without a delay, so it has joined the queue at that time.
+  const expected = ['0.3.0', '0.4.0', '0.5.0'].includes(format) ? [...others, retried] : [retried, ...others]
+  expect([await takeFrom(mails), await takeFrom(mails), await takeFrom(mails)]).toEqual(expected)
   expect(await takeFrom(mails.failed)).toEqual(['failed', 1])
   expect([await mails.size(), await mails.failed.size()]).toEqual([0, 0])
 })
