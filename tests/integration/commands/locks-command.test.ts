@@ -66,8 +66,9 @@ test('locks finds each kind of recipe, leaves out queues and look-alikes, and ch
   await vi.waitFor(() => expect(work).toHaveBeenCalled(), PATIENT)
   // Workers have nodes like a lock's only with servers that lack the extension for queues.
   await using worker = withQueueFallback(await connect(`127.0.0.1:${server.port}`))
+  await zk.create('/app/mails/entries', '', { withParents: true })
   await lineUp(zk, '/app/mails/waiting', () => new FifoQueue(worker, '/app/mails').take())
-  await vi.waitFor(async () => expect(await zk.children('/app/mails')).toHaveLength(3), PATIENT)
+  await vi.waitFor(async () => expect(await zk.children('/app/mails')).toHaveLength(2), PATIENT)
   await new Lock(zk, '/app/waiting').acquire()
   await zk.create('/app/disk/block-', '', { mode: 'persistent-sequential', withParents: true })
   for (const name of ['block-', 'clock-', 'data_block-'])
