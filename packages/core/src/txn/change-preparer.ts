@@ -100,7 +100,7 @@ export interface MemoryHeadroom {
   take(bytes: number): boolean
   /** Whether the small memory reserve can supply `bytes` that `take` has refused. */
   takeAllowance?(bytes: number): boolean
-  /** Like `takeAllowance`, for a job's end, which has freed as much in blocks of perhaps another size, and for a node's first setACL. */
+  /** Like `takeAllowance`, but up to half of the reserve: for a job's end, for the nodes that a worker needs, and for a first setACL. */
   takeForJobEnd?(bytes: number): boolean
   /** Like `take`, for a new ACL or quota. Both are on the JavaScript heap, where the existing ones use `heldBytes`. */
   takeAcl(bytes: number, heldBytes: number): boolean
@@ -248,7 +248,7 @@ export class ChangePreparer {
     if (
       !this.hasNewMemory(length, size) &&
       !this.reusesForCreate(parent, kind, length, mayBeCompact ? length - 1 - tree.parentLength : 0, size) &&
-      !this.hasAllowance(kind, length, size) &&
+      !this.hasReserveFor(kind, path.bytes, start, length, size) &&
       !this.hasMemoryOfJob(input, length, size)
     )
       return NO_MEMORY
@@ -596,10 +596,16 @@ export class ChangePreparer {
     return isUnchanged && fitsCompactRecord(1, nodes.getInt(node, DATA_LENGTH)) ? RECORD_BYTES + nodes.pathLength(node) : 0
   }
 
-  /** Whether the create may use the memory reserve. A queue consumer needs an empty ephemeral node and its container to delete a job. */
-  private hasAllowance(kind: WriteKind, pathLength: number, dataLength: number): boolean {
+  /**
+   * Whether the create may use the memory reserve. Empty ephemeral nodes and containers share a small allowance of it. Locks can use
+   * that up, so the nodes without which no job could end may take more.
+   */
+  private hasReserveFor(kind: WriteKind, path: Uint8Array, start: number, length: number, dataLength: number): boolean {
     if (dataLength > 0 || kind === 'other') return false
-    return this.options.memory?.takeAllowance?.(RECORD_BYTES + pathLength) === true
+    const { memory } = this.options
+    const bytes = RECORD_BYTES + length
+    if (memory?.takeAllowance?.(bytes) === true) return true
+    return this.jobRoom.isNeededToDrain(kind, utf8Read(path, start, start + length)) && memory?.takeForJobEnd?.(bytes) === true
   }
 
   /** Whether the write is part of a job's end, and may use the memory of that job. */

@@ -7,8 +7,8 @@
 //   write                                                      may use
 //   any write of a job's end                                   the node and the bytes of that job, under the same quota or in memory
 //   an empty container of a job's end                          exempt nodes
-//   an empty container of `WORKER_DIRECTORIES`                 exempt nodes
-//   an empty claim in a queue without one, and its attempt     exempt nodes
+//   an empty container of `WORKER_DIRECTORIES`                 exempt nodes, or the memory's reserve
+//   an empty claim in a queue without one, and its attempt     exempt nodes; the claim also the memory's reserve
 //
 // A job's end is a multi whose first two deletes are those of <queue>/taken/<job> and <queue>/entries/<job>.
 //
@@ -145,6 +145,11 @@ export class JobRoom {
     credit.nodes = 0
     credit.bytes -= bytes
     return true
+  }
+
+  /** Whether this is the first claim in its queue, or a directory that a worker needs. */
+  isNeededToDrain(kind: WriteKind, path: string): boolean {
+    return kind === 'container' ? this.isNeededByWorker(path) : this.jobOfFirstClaim(path) !== null
   }
 
   private takeExemptNode(request: Uint8Array, { kind, path, addedBytes, excess }: RefusedWrite): boolean {

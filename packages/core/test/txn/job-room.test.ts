@@ -163,6 +163,12 @@ test.each<[string, number, boolean, MultiPart[]]>([
   ['an end spends its bytes on a name', OK, true, [...END, create(`/app/${'x'.repeat(JOB_BYTES)}`)]],
   ['an end makes a node with a long name', SYSTEM_ERROR, true, [...END, create(`/app/${'x'.repeat(60_000)}`, JOB_BYTES)]],
   ['an end finds half of the reserve in use', SYSTEM_ERROR, false, [...END, create('/app/result', 300)]],
+  ['the first claim of a queue', OK, true, [create(claimOf(0, '/app/idle'), 0, ephemeral)]],
+  ['the first claim finds half of the reserve in use', SYSTEM_ERROR, false, [create(claimOf(0, '/app/idle'), 0, ephemeral)]],
+  ['a second claim', SYSTEM_ERROR, true, [create(claimOf(1), 0, ephemeral)]],
+  ['the claim of no job', SYSTEM_ERROR, true, [create(claimOf(7, '/app/idle'), 0, ephemeral)]],
+  ['the directory of claims of a queue with jobs', OK, true, [create('/app/new/taken', 0, container)]],
+  ['another container', SYSTEM_ERROR, true, [create('/app/new/lock', 0, container)]],
   ['a delete is no end', SYSTEM_ERROR, true, [remove(jobOf(1)), remove(jobOf(2)), create('/app/result', 300)]],
 ])('at full memory, %s: %i', (_, code, hasReserve, parts) => {
   let isFull = false

@@ -1,7 +1,7 @@
 // Keeps the process within its memory limit. A server that accepts too much data crashes, and crashes again at each start when it
 // replays its log, so the data cannot even be deleted. The guard therefore keeps a reserve free for reads, deletes and restarts.
-// Requests may use about half of that reserve; data may use only a small allowance. A job's end, which frees as much as it takes, is
-// admitted while half of the reserve is free.
+// Requests may use about half of that reserve; data may use only a small allowance. What a queue needs to drain, and a node's first
+// change of ACL, are admitted while half of the reserve is free.
 //
 // The guard measures the process instead of adding up allocations. Callers announce their allocations, and the guard measures
 // again every few megabytes.

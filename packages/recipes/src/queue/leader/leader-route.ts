@@ -50,8 +50,8 @@ export class LeaderRoute {
     const delayMs = Math.min(recheckIntervalMs(home.zk), skippedMs, restMs)
     const beganMs = clock.monotonicMs()
     const waker = await waiting?.wait(delayMs, signal)
-    // The ACL of the jobs may have changed meanwhile.
-    this.#outlook &&= { ...this.#outlook, isOpen: false }
+    // Never create the directory of claims by an old look: it may exist by now, or the ACL of the jobs may have changed.
+    this.#outlook &&= { ...this.#outlook, hasClaimsDirectory: true }
     // A timer may fire a little early.
     if (waker === null ? delayMs >= REST_MS : clock.monotonicMs() - beganMs >= REST_MS) slots.rest?.()
     return { finding: waker === 'member' ? 'free' : 'again' }

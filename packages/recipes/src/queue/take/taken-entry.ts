@@ -80,8 +80,8 @@ const RELEASE: Rule = {
  * skipped. Afterwards, that worker takes such a job as if it were at the end of the queue. Each worker's tries count toward a `rate`.
  *
  * Give producers and workers the same option `acl`: a worker without the permission `admin` needs it to move jobs whose
- * ACL has password hashes, unless the servers let them inherit it (`acl.inherit`). At a hard count quota, or without the permissions
- * `create` and `delete` on a job, each client counts its own attempts in memory.
+ * ACL has password hashes, unless the servers let them inherit it (`acl.inherit`). At a hard count quota, at full memory, or without
+ * the permissions `create` and `delete` on a job, each client counts its own attempts in memory.
  */
 export class TakenEntry implements AsyncDisposable {
   static readonly #addFields = makeOwnGetters(this.prototype, 'signal', 'fencingToken')
