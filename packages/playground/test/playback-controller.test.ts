@@ -214,6 +214,20 @@ test('a busy client says how to free it, and unlock ends the wait for a lock', a
   ).toHaveLength(1)
 })
 
+test.each([
+  { line: 'lock /l', holding: 'holds lock', waiting: 'wants lock' },
+  { line: 'master', holding: 'master', waiting: 'standby' },
+])('after "$line", a lease that is lost without a quorum passes to the next client', async ({ line, holding, waiting }) => {
+  const { player, run } = await freePlay('', ['type', 'A', line], ['type', 'B', line])
+  const parts = (): string[] => [run.client('A').part, run.client('B').part]
+  expect(parts()).toEqual([holding, waiting])
+  for (const id of ['1', '2']) await player.act(['kill', id])
+  await run.advance(run.nowMs + 30_000, () => run.client('A').part !== holding)
+  for (const id of ['1', '2']) await player.act(['start', id])
+  await player.seek(run.nowMs + 30_000)
+  expect(parts()[1]).toBe(holding)
+})
+
 test('an action that would make the link too long is refused', async () => {
   const { player, address } = await open('#view=free')
   while (player.problem === '') await player.act(['type', 'A', `get /${'é'.repeat(150)}`])

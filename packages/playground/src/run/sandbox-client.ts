@@ -137,6 +137,8 @@ export class SandboxClient {
       if (this.part !== 'holds lock') return
       this.become('')
       this.say('learns that it has lost the lock')
+      // The session may survive the outage. Its node would then block the other clients for good.
+      lease.release().catch((error: unknown) => this.say(`cannot release the lock: ${errorText(error)}`))
     })
     return `holds the lock, with token ${lease.fencingToken}`
   }
