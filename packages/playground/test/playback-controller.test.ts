@@ -228,6 +228,16 @@ test.each([
   expect(parts()[1]).toBe(holding)
 })
 
+test('an action in the past forgets a selected message of the future', async () => {
+  const { player, run } = await freePlay('', ['type', 'A', 'create /a'])
+  await player.select({ messageId: run.traffic.history.at(-1)?.id ?? null })
+  await player.act(['type', 'A', 'get /a'])
+  expect(player.link.messageId).not.toBeNull()
+  await player.seek(run.beginMs)
+  await player.act(['kill', '1'])
+  expect(player.link.messageId).toBeNull()
+})
+
 test('an action that would make the link too long is refused', async () => {
   const { player, address } = await open('#view=free')
   while (player.problem === '') await player.act(['type', 'A', `get /${'é'.repeat(150)}`])

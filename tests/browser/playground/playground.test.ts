@@ -241,6 +241,20 @@ test('one button repairs all links', async () => {
   expect(await page.getByRole('button', { name: 'Repair all links' }).getAttribute('aria-disabled')).toBe('true')
 })
 
+test.each([
+  { chosen: 'client B – server 5', shown: 'server 1 – server 2', action: '"cut","1","2"' },
+  { chosen: 'server 2 – server 3', shown: 'server 2 – server 3', action: '"cut","2","3"' },
+])('with fewer voters, the choice of $chosen shows and cuts $shown', async ({ chosen, shown, action }) => {
+  const links = page.getByLabel('Link', { exact: true })
+  await playground.open('#view=free&voters=5')
+  await links.selectOption({ label: chosen })
+  await page.getByLabel('voters', { exact: true }).selectOption('3')
+  await card(4).waitFor({ state: 'detached' })
+  expect(await links.locator(':checked').allTextContents()).toEqual([shown])
+  await press('Cut this link')
+  expect(decodeURIComponent(page.url())).toContain(action)
+})
+
 test.each(['free', 'write'])('in the view %s, "Start again" asks before it discards the actions of a visitor', async (view) => {
   await playground.open(`#view=${view}&at=2500&do=[[2000,"type","A","create /a"],[2400,"step"]]`)
   const seed = page.getByLabel('Seed')

@@ -18,9 +18,7 @@ const VIEWS = [...LESSONS.map(({ id, name }, index) => [id, `${index + 1}. ${nam
 const CURRENT_VIEW = { 'aria-current': 'page', onClick: (event: Event) => event.preventDefault() } as const
 
 export function App({ player }: { readonly player: PlaybackController }): JSX.Element {
-  const { run, link, sandbox } = player
-  const known = run === null || link.messageId === null ? [] : [...run.traffic.underWay, ...run.traffic.history]
-  const selected = known.find(({ id }) => id === link.messageId)
+  const { run, link, sandbox, selectedMessage: selected } = player
   const onSelect = (messageId: number): void => {
     void player.select({ messageId })
     void player.pause()

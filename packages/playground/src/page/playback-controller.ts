@@ -16,6 +16,7 @@ import {
 import { type PlaygroundRun, VIRTUAL_TIME_MAX_MS } from '../run/playground-run.ts'
 import { Sandbox, type SandboxAction } from '../run/sandbox.ts'
 import { SimulatorRun } from '../run/simulator-run.ts'
+import type { RecordedMessage } from '../run/traffic-recorder.ts'
 
 /** At the automatic speed, the real time for which a message is shown in flight. It shrinks during a long exchange. */
 const FLIGHT_MS_MAX = 700
@@ -60,6 +61,13 @@ export class PlaybackController {
     return this.run instanceof Sandbox ? this.run : null
   }
 
+  /** Undefined also if the visitor has gone back to a time before the message. */
+  get selectedMessage(): RecordedMessage | undefined {
+    const { run, link } = this
+    if (run === null || link.messageId === null) return undefined
+    return [...run.traffic.underWay, ...run.traffic.history].find(({ id }) => id === link.messageId)
+  }
+
   open(text: string): Promise<void> {
     return this.begin(DEFAULT_PERMALINK, 'This link cannot be played.', async () => parsePermalink(text))
   }
@@ -94,6 +102,8 @@ export class PlaybackController {
         this.problem = `This run is full: it may have ${PERMALINK_ACTIONS_MAX} actions, and a link of ${PERMALINK_LENGTH_MAX} characters. Go back in time, or start again.`
         return
       }
+      // The action changes the future, so another message will get the id of one that is not sent yet.
+      if (this.selectedMessage === undefined) this.link = { ...this.link, messageId: null }
       await sandbox.act(action)
       this.furthestMs = 0
       this.play()

@@ -151,16 +151,19 @@ export function ClientCards({ player, run }: Props): JSX.Element {
   )
 }
 
+const nameOf = ({ from, to }: Link): string => `${from.name} – ${to.name}`
+
 function LinkCutter({ player, run }: Props): JSX.Element {
   const links = run.links.all
-  const [chosen, choose] = useState(0)
-  const link = (links[chosen] ?? links[0]) as Link
+  // The choice outlives the run, and in another ensemble the same position is another link.
+  const [chosenName, choose] = useState('')
+  const link = (links.find((one) => nameOf(one) === chosenName) ?? links[0]) as Link
   const isCut = run.links.isCut(link)
   const isAnyCut = links.some((one) => run.links.isCut(one))
-  const options = links.map(({ from, to }, index) => [index, `${from.name} – ${to.name}`] as const)
+  const options = links.map(nameOf).map((name) => [name, name] as const)
   return (
     <div class="row">
-      <Select label="Link" value={chosen} options={options} onChange={(index) => choose(Number(index))} />
+      <Select label="Link" value={nameOf(link)} options={options} onChange={choose} />
       <Button run={() => player.act([isCut ? 'mend' : 'cut', idOf(link.from), idOf(link.to)])}>
         {isCut ? 'Repair' : 'Cut'} this link
       </Button>
