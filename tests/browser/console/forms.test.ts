@@ -4,6 +4,7 @@ import { connect } from '@tskeeper/client'
 import type { Locator } from 'playwright-core'
 import { afterEach, aroundAll, expect, test } from 'vitest'
 import { until } from '../../support/waiting.ts'
+import { doubleClick } from '../double-click.ts'
 import { AXE, launchBrowser, PASSWORD, planEnsemble, Stage, WIDE } from './stage.ts'
 
 let stage: Stage
@@ -37,6 +38,7 @@ const dialog = (): Locator => stage.page.getByRole('dialog')
 const inDialog = (name: string): Locator => dialog().getByRole('button', { name, exact: true })
 const gone = (locator: Locator): Promise<void> => locator.first().waitFor({ state: 'detached' })
 const focused = (locator: Locator): Promise<void> => locator.and(stage.page.locator(':focus')).waitFor()
+const rendered = (): Promise<unknown> => stage.page.evaluate(() => new Promise(requestAnimationFrame))
 const dataOf = async (path: string): Promise<string> => (await stage.client.get(path)).text()
 
 async function openNew(path: string): Promise<void> {
@@ -297,4 +299,27 @@ test('another time in History or span in Timeline shows no old list while it loa
     expect(await page.locator('.events > li').count()).toBe(0)
   })
   await page.getByText('became the leader').first().waitFor()
+})
+
+test('a double click toggles once, removes one ACL entry, and neither skips the review nor cancels the edit', async () => {
+  const { page, client } = stage
+  await openNew('/twice')
+  await doubleClick(button('Watch live'), rendered)
+  expect(await button('Watch live').getAttribute('aria-pressed')).toBe('true')
+
+  const everybody = { scheme: 'world', id: 'anyone', perms: 31 }
+  await client.setAcl('/twice', [everybody, { scheme: 'auth', id: '', perms: 31 }, { scheme: 'ip', id: '127.0.0.1', perms: 1 }])
+  await page.getByText('user alice may').waitFor()
+  await button('Change access').click()
+  await doubleClick(inDialog('Remove').nth(1), rendered)
+  expect(await inDialog('Remove').count()).toBe(2)
+  await inDialog('Cancel').click()
+
+  await button('Edit').click()
+  await page.getByLabel('New data').fill('new')
+  await doubleClick(button('Review'), rendered)
+  await doubleClick(button('Back'), rendered)
+  expect(await page.getByLabel('New data').inputValue()).toBe('new')
+  await button('Cancel').click()
+  expect(await dataOf('/twice')).toBe('old')
 })

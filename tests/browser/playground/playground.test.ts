@@ -10,6 +10,7 @@ import type { Locator, Page } from 'playwright-core'
 import { afterEach, aroundAll, expect, test } from 'vitest'
 import { LESSONS } from '../../../packages/playground/src/permalink.ts'
 import { failingScenario, playLesson } from '../../../packages/playground/test/play.ts'
+import { doubleClick } from '../double-click.ts'
 import { openPlayground } from './browser.ts'
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')
@@ -231,6 +232,30 @@ test('reconnecting one server leaves another cut off', async () => {
   await press('Reconnect: server 1')
   expect(await offers()).toEqual(['Cut off', 'Reconnect', 'Cut off'])
   expect(await page.locator('.picture .cut').count()).toBe(2)
+})
+
+test.each([
+  ['Kill: server 1', 'Start: server 1'],
+  ['Pause: client A', 'Resume: client A'],
+  ['Cut off: server 2', 'Reconnect: server 2'],
+  ['Cut this link', 'Repair this link'],
+])('a double click on "%s" acts once', async (name, opposite) => {
+  await playground.open('#view=free')
+  await doubleClick(page.getByRole('button', { name }), playground.settle)
+  const actions = new URLSearchParams(new URL(page.url()).hash).get('do')
+  expect(JSON.parse(actions ?? '[]')).toHaveLength(1)
+  expect(await page.getByRole('button', { name: opposite }).count()).toBe(1)
+})
+
+test.each(['Next message', 'Back'])('a double click on "%s" takes two steps', async (name) => {
+  const link = '#view=free&at=2070&do=[[2000,"type","A","create /a"]]'
+  await playground.open(link)
+  await press(name)
+  await press(name)
+  const expected = await page.textContent('#clock')
+  await playground.open(link)
+  await doubleClick(page.getByRole('button', { name, exact: true }), playground.settle)
+  expect(await page.textContent('#clock')).toBe(expected)
 })
 
 test('one button repairs all links', async () => {

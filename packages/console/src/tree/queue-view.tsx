@@ -95,11 +95,11 @@ export function QueueView({ queue, page, nowMs, choice, connectOptions }: QueueV
         <RadioGroup label="Jobs to list" options={LISTS} value={state} onChoose={(chosen) => choose(chosen, [])} />
         {(cursors.length > 0 || next !== null) && (
           <p class="recipe-parts">
-            <Button isDisabled={cursors.length === 0} onClick={() => choose(state, cursors.slice(0, -1))}>
+            <Button data-repeats isDisabled={cursors.length === 0} onClick={() => choose(state, cursors.slice(0, -1))}>
               Previous
             </Button>
             Page {cursors.length + 1}
-            <Button isDisabled={next === null} onClick={() => choose(state, [...cursors, next ?? ''])}>
+            <Button data-repeats isDisabled={next === null} onClick={() => choose(state, [...cursors, next ?? ''])}>
               Next
             </Button>
           </p>

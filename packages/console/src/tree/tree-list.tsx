@@ -47,6 +47,7 @@ export function TreeList({ tree, selected }: TreeListProps): JSX.Element {
               role="treeitem"
               aria-level={row.level}
               class="tree-more"
+              data-repeats
               style={{ '--steps': treeRowIndent(row.level) }}
               onClick={() => tree.extend(row.path)}
               onKeyDown={(event) => handleKey(event, row, index)}

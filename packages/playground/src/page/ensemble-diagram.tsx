@@ -225,13 +225,15 @@ export function PlaybackControls({
   return (
     <div class="time">
       <div class="row">
-        <Button title="Back by one message" run={() => player.back()}>
+        <Button data-repeats title="Back by one message" run={() => player.back()}>
           Back
         </Button>
         <Button class="play" run={() => player.toggle()}>
           {player.isPlaying ? 'Stop time' : 'Run time'}
         </Button>
-        <Button run={() => player.forward()}>Next message</Button>
+        <Button data-repeats run={() => player.forward()}>
+          Next message
+        </Button>
       </div>
       <div class="row slider">
         <input type="range" aria-label="Time" {...range} onInput={({ currentTarget }) => onSeek(Number(currentTarget.value))} />

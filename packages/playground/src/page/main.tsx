@@ -1,4 +1,5 @@
 import { render } from 'preact'
+import { ignoreDoubleClicks } from '../../../console/src/layout/double-clicks.ts'
 import { App } from './app.tsx'
 import { PlaybackController } from './playback-controller.ts'
 
@@ -19,6 +20,7 @@ function onFrame(nowMs: number): void {
   requestAnimationFrame(onFrame)
 }
 
+ignoreDoubleClicks()
 addEventListener('hashchange', ({ newURL }) => void player.open(new URL(newURL).hash))
 void player.open(location.hash)
 requestAnimationFrame(onFrame)
