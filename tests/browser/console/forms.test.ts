@@ -259,6 +259,30 @@ test('a creation, an ACL change, a restore and a deletion whose replies are lost
   expect(await client.exists('/lost/child')).toBeNull()
 })
 
+test.each<readonly [string, () => Promise<unknown>, () => Promise<unknown>]>([
+  ['offline', () => stage.page.context().setOffline(true), () => stage.page.context().setOffline(false)],
+  [
+    'dropped',
+    () => stage.page.route('**/api/create', (route) => route.abort()),
+    () => stage.page.unrouteAll({ behavior: 'wait' }),
+  ],
+])('a child that exists with the same data does not confirm a creation that was %s', async (name, begin, end) => {
+  const { page, client } = stage
+  await openNew(`/${name}`)
+  await client.create(`/${name}/twin`, 'same')
+  await button('New child').click()
+  await page.getByLabel('Name', { exact: true }).fill('twin')
+  await dialog().getByLabel('Data').fill('same')
+  await begin()
+  await inDialog('Create').click()
+  await dialog().getByText('not responding').waitFor()
+  await end()
+  await dialog().getByText('It has not confirmed the change').waitFor()
+  await inDialog('Create').click()
+  await dialog().getByText(`There is a node /${name}/twin already.`).waitFor()
+  await inDialog('Cancel').click()
+})
+
 test.each([
   ['#/history/lost', 'history', 'Version 2'],
   ['#/history/lost', 'story', '/lost exists'],

@@ -17,6 +17,12 @@ interface Evidence<Reply> extends NodeCheck {
   readonly reply: Reply
 }
 
+interface Attempt<Reply> {
+  readonly done: (reply: Reply) => void
+  /** Set once the node is known to have lacked the change. A node that looked like the result all along proves nothing. */
+  evidence?: Evidence<Reply>
+}
+
 export interface MutationState<Reply> {
   readonly isSending: boolean
   /** The error of the last attempt. `unconfirmed` replaces that of an outage which has ended without evidence of the change. */
@@ -34,7 +40,7 @@ const NO_EVIDENCE: NodeCheck = { path: '/', isApplied: () => false }
 export function useMutation<Reply>(reload?: () => void): MutationState<Reply> {
   const [isSending, setSending] = useState(false)
   const [problem, setProblem] = useState<MutationState<Reply>['problem']>(null)
-  const attempt = useRef<{ readonly done: (reply: Reply) => void; readonly evidence: Evidence<Reply> | undefined } | null>(null)
+  const attempt = useRef<Attempt<Reply> | null>(null)
   const forget = (): void => {
     attempt.current = null
     setProblem(null)
@@ -48,8 +54,10 @@ export function useMutation<Reply>(reload?: () => void): MutationState<Reply> {
     if (checked === null) return
     const outcome = await outcomeOf(checked.evidence ?? NO_EVIDENCE)
     if (attempt.current !== checked) return
-    setProblem(outcome === 'applied' ? null : outcome)
-    if (outcome === 'applied' && checked.evidence !== undefined) checked.done(checked.evidence.reply)
+    if (outcome instanceof RequestError) return setProblem(outcome)
+    if (outcome !== 'applied' || checked.evidence === undefined) return setProblem('unconfirmed')
+    setProblem(null)
+    checked.done(checked.evidence.reply)
   }
   useRetry(problem instanceof RequestError && problem.isOutage ? problem : null, () => void checkOutcome())
   return {
@@ -58,10 +66,15 @@ export function useMutation<Reply>(reload?: () => void): MutationState<Reply> {
     forget,
     send: (name, body, done, evidence) => {
       if (isSending) return
-      attempt.current = { done, evidence }
+      const started: Attempt<Reply> = { done }
+      const checkAndPost = async (): Promise<Reply> => {
+        if (evidence !== undefined && (await outcomeOf(evidence)) === 'missing') started.evidence = evidence
+        return apiPost<Reply>(name, body)
+      }
+      attempt.current = started
       setSending(true)
       setProblem(null)
-      apiPost<Reply>(name, body)
+      checkAndPost()
         .then(done, (error: unknown) => setProblem(error instanceof RequestError ? error : new RequestError(null, String(error))))
         .finally(() => setSending(false))
     },
@@ -69,13 +82,14 @@ export function useMutation<Reply>(reload?: () => void): MutationState<Reply> {
 }
 
 /** Returns an error while the outage lasts. */
-async function outcomeOf({ path, bytes = 0, isApplied }: NodeCheck): Promise<'applied' | 'unconfirmed' | RequestError> {
+async function outcomeOf({ path, bytes = 0, isApplied }: NodeCheck): Promise<'applied' | 'missing' | 'unknown' | RequestError> {
   try {
-    return isApplied(await apiGet<NodeReply>('node', { path, bytes })) ? 'applied' : 'unconfirmed'
+    return isApplied(await apiGet<NodeReply>('node', { path, bytes })) ? 'applied' : 'missing'
   } catch (error) {
     if (!(error instanceof RequestError)) throw error
     if (error.isOutage) return error
-    return error.code === 'no such node' && isApplied(null) ? 'applied' : 'unconfirmed'
+    if (error.code !== 'no such node') return 'unknown'
+    return isApplied(null) ? 'applied' : 'missing'
   }
 }
 
