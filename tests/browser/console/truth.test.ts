@@ -1,7 +1,8 @@
 // Tests in a real browser that the console shows the current state, and keeps the user's input, while nodes change and members fail.
 
 import { connect, type ZooKeeper } from '@tskeeper/client'
-import { FifoQueue, LeaderLatch, Lock, Semaphore } from '@tskeeper/recipes'
+import { hexText } from '@tskeeper/protocol/basics'
+import { FifoQueue, LeaderLatch, Lock, Semaphore, ServiceRegistry } from '@tskeeper/recipes'
 import type { TimelineReply } from '@tskeeper/server/internal/admin/console/api'
 import type { Locator } from 'playwright-core'
 import { afterEach, aroundAll, expect, test } from 'vitest'
@@ -177,6 +178,54 @@ test('a node above locks lists them', async () => {
     await locks.getByRole('row', { name }).waitFor()
   expect(await locks.locator('tbody tr').count()).toBe(4)
   await stage.checkWidths('locks-below')
+})
+
+/** Cuts the network while a view is open, and checks that the view keeps its `text` and calls it outdated. */
+async function expectKeptOffline(hash: string, text: string | RegExp, mark: string): Promise<void> {
+  const { page } = stage
+  const shown = page.getByRole('main').getByText(text).first()
+  await stage.open(hash)
+  await shown.waitFor()
+  await page.context().setOffline(true)
+  await page.getByText(mark).waitFor()
+  expect(await shown.count()).toBe(1)
+  await page.context().setOffline(false)
+  await page.getByText(mark).waitFor({ state: 'detached' })
+}
+
+test.each([
+  ['#/tree/app/mails', /Waiting0Running0Delayed0Failed60/],
+  ['#/tree/app/locks/orders', /^127\.0\.0\.1:\d+$/],
+  ['#/tree/app', '/app/locks/orders'],
+])('without a network, the panel of %s keeps its last known values', async (hash, text) => {
+  await expectKeptOffline(hash, text, 'These are the last known values.')
+})
+
+test('without a network, a service and a session keep their last known state', async () => {
+  const { client } = stage
+  await new ServiceRegistry(client, '/services').register('billing', { address: '10.0.0.7', port: 8080, payload: null })
+  await expectKeptOffline('#/tree/services/billing', /^Instance$/, 'These are the last known values.')
+  await expectKeptOffline(`#/sessions/${hexText(client.sessionId)}`, 'Connected since', 'This is the last known state.')
+})
+
+test.each([
+  ['#/sessions', 'Sort by'],
+  ['#/top', 'Busiest clients'],
+  ['#/log', 'Warnings and errors only'],
+  ['#/configuration', 'snapCuont'],
+])('without a network, the page %s keeps its last known state', async (hash, text) => {
+  await expectKeptOffline(hash, text, 'This is the last known state.')
+})
+
+test('a panel drops its last values when the server refuses them', async () => {
+  const { page } = stage
+  const view = page.getByRole('region', { name: 'Queue', exact: true })
+  await stage.open('#/tree/app/mails')
+  await view.waitFor()
+  await page.route('**/api/recipe?*', (route) => route.fulfill({ status: 403, json: { error: 'not allowed', message: 'No.' } }))
+  await view.waitFor({ state: 'detached' })
+  await page.unrouteAll({ behavior: 'wait' })
+  await view.waitFor()
 })
 
 test('a draft survives the history, a lost network, a lost quorum and the deletion of its node', async () => {

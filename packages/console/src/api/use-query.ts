@@ -3,7 +3,7 @@ import { apiGet, RequestError } from './request.ts'
 import { useRetry } from './use-retry.ts'
 
 export interface QueryState<Reply> {
-  /** The last successful reply. It is kept while the next request is pending, and if that request fails. */
+  /** The last successful reply. It is kept while the next request is pending and after a transient error, but not after a refusal. */
   readonly reply: Reply | null
   /** Whether `reply` answers an earlier query. */
   readonly isStale: boolean
@@ -48,7 +48,9 @@ export function useQuery<Reply>(
         (failure: unknown) => {
           if (signal.aborted || !(failure instanceof RequestError)) return
           setError(failure)
-          if (!failure.isTransient) pollLater()
+          if (failure.isTransient) return
+          setLast(null)
+          pollLater()
         },
       )
     }

@@ -2,7 +2,7 @@ import type { ConfigurationReply, SettingView } from '@tskeeper/server/internal/
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { useQuery } from '../api/use-query.ts'
-import { ErrorMessage } from '../layout/error-message.tsx'
+import { NoReply, OutdatedAlert } from '../layout/error-message.tsx'
 import { isSettingFound } from './setting-search.ts'
 
 const REFRESH_MS = 10_000
@@ -10,8 +10,7 @@ const REFRESH_MS = 10_000
 export function ConfigurationPage(): JSX.Element {
   const { reply, error } = useQuery<ConfigurationReply>('configuration', {}, REFRESH_MS)
   const [filter, setFilter] = useState('')
-  if (error !== null) return <ErrorMessage error={error} />
-  if (reply === null) return <p class="waiting">Loading…</p>
+  if (reply === null) return <NoReply error={error} />
   const { file, settings, ignored, membership, facts } = reply
   const found = settings.filter((setting) => isSettingFound(setting, filter))
   return (
@@ -20,6 +19,7 @@ export function ConfigurationPage(): JSX.Element {
         <h1>Effective configuration</h1>
         <p>{file === null ? 'From the command line.' : <code>{file}</code>}</p>
       </header>
+      <OutdatedAlert error={error} />
       <div class="configuration-columns">
         <div>
           {ignored.length > 0 && <Ignored lines={ignored} />}

@@ -1,12 +1,12 @@
 import type { JSX } from 'preact'
-import { ErrorMessage } from '../layout/error-message.tsx'
+import { ErrorMessage, NoReply } from '../layout/error-message.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { pluralize, timeText } from '../text/quantities.ts'
 import type { HistoryState } from './use-history.ts'
 
 /** The footer of a list of changes: the button for older changes, and notes on missing ones. */
 export function HistoryFooter({ reply, error, isReading, readOlder }: HistoryState): JSX.Element {
-  if (reply === null) return error === null ? <p class="waiting">Reading the logs…</p> : <ErrorMessage error={error} />
+  if (reply === null) return <NoReply error={error} text="Reading the logs…" />
   const { changes, next, hiddenCount, hasGaps, reachMs, absent } = reply
   const hasNameless = changes.some(({ author }) => typeof author !== 'string' && author.address === null)
   return (

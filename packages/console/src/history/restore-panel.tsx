@@ -40,7 +40,7 @@ export function RestorePanel({ version: { path, zxid, part }, onRestored, onClos
     <>
       {error !== null && <ErrorMessage error={error} />}
       {reply === null && error === null && <p class="waiting">Reading the logs…</p>}
-      {reply !== null && error === null && (
+      {reply !== null && (
         <>
           <p>
             <EscapedText text={isSame ? 'The node already has this data.' : consequenceText(reply)} />

@@ -1,6 +1,6 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { ErrorMessage } from '../layout/error-message.tsx'
+import { NoReply, OutdatedAlert } from '../layout/error-message.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { useAllMembersQuery } from '../members/use-all-members-query.tsx'
 import { EscapedText } from '../text/escaped-text.tsx'
@@ -15,8 +15,7 @@ export function LogPage(): JSX.Element {
   const [isShort, setShort] = useState(false)
   const [filter, setFilter] = useState('')
   const { reply, error, chosen, choice } = useAllMembersQuery('log', {}, REFRESH_MS)
-  if (error !== null) return <ErrorMessage error={error} />
-  if (reply === null) return <p class="waiting">Loading…</p>
+  if (reply === null) return <NoReply error={error} />
   const lines = chosen
     .flatMap(({ server, reply: log }) => log.lines.map((line) => ({ ...line, server })))
     .filter(({ level, text }) => (!isShort || level !== 'info') && text.toLowerCase().includes(filter.toLowerCase()))
@@ -27,6 +26,7 @@ export function LogPage(): JSX.Element {
         <h1>{choice === null ? 'Server log' : 'Server logs'}</h1>
         <p>The most recent lines that each server has logged since it started.</p>
       </header>
+      <OutdatedAlert error={error} />
       <AbsentMembers absent={reply.absent} missing="log lines" />
       <section class="panel">
         <form class="filters" onSubmit={(event) => event.preventDefault()}>

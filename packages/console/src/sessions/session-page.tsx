@@ -1,6 +1,6 @@
 import type { MemberAnswer, PathsView, SessionReply } from '@tskeeper/server/internal/admin/console/api'
 import type { ComponentChildren, JSX } from 'preact'
-import { ErrorMessage } from '../layout/error-message.tsx'
+import { NoReply, OutdatedAlert } from '../layout/error-message.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { useAllMembersQuery } from '../members/use-all-members-query.tsx'
 import { routeHash } from '../route.ts'
@@ -28,14 +28,14 @@ export function SessionPage({ id }: { readonly id: string }): JSX.Element {
           Session <code>{id}</code>
         </h1>
       </header>
-      {error !== null && <ErrorMessage error={error} />}
+      {reply === null ? <NoReply error={error} /> : <OutdatedAlert error={error} />}
       {!best?.reply.session.connection && <AbsentMembers absent={reply?.absent ?? []} missing="connections and watches" />}
       {best === undefined && answers.length > 0 && (
         <p class="problem-box" role="alert">
           This session has ended. If it expired, the <a href={routeHash({ page: 'timeline' })}>timeline</a> lists it.
         </p>
       )}
-      {best !== undefined && error === null && <SessionSummary {...best} />}
+      {best !== undefined && <SessionSummary {...best} />}
     </>
   )
 }

@@ -1,7 +1,7 @@
 import type { SessionOrder } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { ErrorMessage } from '../layout/error-message.tsx'
+import { NoReply, OutdatedAlert } from '../layout/error-message.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { useAllMembersQuery } from '../members/use-all-members-query.tsx'
 import { routeHash } from '../route.ts'
@@ -24,8 +24,7 @@ export function SessionsPage(): JSX.Element {
   const [filter, setFilter] = useState('')
   const [order, setOrder] = useState<SessionOrder>('latency')
   const { reply, error, chosen, isOneChosen, choice } = useAllMembersQuery('sessions', { filter, order }, REFRESH_MS)
-  if (error !== null) return <ErrorMessage error={error} />
-  if (reply === null) return <p class="waiting">Loading…</p>
+  if (reply === null) return <NoReply error={error} />
   const merged = mergeSessions(chosen, order)
   const sessions = merged.sessions.filter(({ connection }) => !isOneChosen || connection !== null)
   const requests = chosen.flatMap((answer) => answer.reply.requests).sort((left, right) => right.ageMs - left.ageMs)
@@ -42,6 +41,7 @@ export function SessionsPage(): JSX.Element {
           ))}
         </p>
       </header>
+      <OutdatedAlert error={error} />
       <AbsentMembers absent={reply.absent} missing="connections and watches" />
       {chosen.length > 0 && (
         <RequestTable requests={requests} count={chosen.reduce((sum, answer) => sum + answer.reply.outstandingCount, 0)} />

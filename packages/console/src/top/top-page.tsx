@@ -8,7 +8,7 @@ import {
 import type { JSX } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import { useQuery } from '../api/use-query.ts'
-import { ErrorMessage } from '../layout/error-message.tsx'
+import { NoReply, OutdatedAlert } from '../layout/error-message.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
@@ -24,14 +24,14 @@ export function TopPage(): JSX.Element {
   const [viewer] = useState(() => new TopViewer())
   const { reply, error } = useQuery<Gathered<TopReport>>('members/top', {}, PERIOD_MS, 'request')
   const view = useMemo(() => (reply?.answers.length ? viewer.next(reply.answers.map((answer) => answer.reply)) : null), [reply])
-  if (error !== null) return <ErrorMessage error={error} />
-  if (reply === null) return <p class="waiting">Measuring…</p>
+  if (reply === null) return <NoReply error={error} text="Measuring…" />
   return (
     <>
       <header class="page-head">
         <h1>{view === null ? 'Top' : `${compactNumberText(view.requests)} requests per second`}</h1>
         <p>Measured every two seconds while this page is open. A subtree's figures leave out the listed subtrees below it.</p>
       </header>
+      <OutdatedAlert error={error} />
       <AbsentMembers absent={reply.absent} missing="clients" />
       {view !== null && (
         <div class="top-tables">

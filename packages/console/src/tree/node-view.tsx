@@ -44,7 +44,7 @@ export function NodeView({ path, jobs, editing, onChildren }: NodeViewProps): JS
     if (reply !== null) onChildren(reply.stat)
   }, [cversion])
   // The view stays during an outage, because its forms may hold the user's input.
-  if (error !== null && (reply === null || !error.isTransient)) {
+  if (error !== null && reply === null) {
     return (
       <>
         <Unavailable path={path} error={error} />

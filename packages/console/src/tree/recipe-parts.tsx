@@ -34,8 +34,7 @@ export function ago(timeMs: number | null, nowMs: number): JSX.Element {
 
 export function useAddresses(contenders: readonly Pick<Contender, 'session'>[]): Gathered<SessionAddresses> | null {
   const ids = [...new Set(contenders.flatMap(({ session }) => session ?? []))].sort().join(' ')
-  const { reply, error } = useAllMembersQuery('addresses', { ids }, REFRESH_MS)
-  return error === null ? reply : null
+  return useAllMembersQuery('addresses', { ids }, REFRESH_MS).reply
 }
 
 export function Session({

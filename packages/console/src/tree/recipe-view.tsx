@@ -11,7 +11,9 @@ import type {
 } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
+import type { RequestError } from '../api/request.ts'
 import { useQuery } from '../api/use-query.ts'
+import { OutdatedHint } from '../layout/error-message.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { type JobListChoice, routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
@@ -49,13 +51,13 @@ export function RecipeView({ path, jobs, childCount }: RecipeViewProps): JSX.Ele
     query,
     wasRecipe || childCount <= POLLED_CHILDREN_MAX ? REFRESH_MS : null,
   )
-  const recipe = error === null ? (reply?.recipe ?? null) : null
+  const recipe = reply?.recipe ?? null
   useEffect(() => setWasRecipe((before) => before || recipe !== null), [recipe])
   if (reply === null) return null
   if (recipe === null) {
     if (reply.failure !== undefined) return <FailedJob failure={reply.failure} nowMs={reply.nowMs} />
     if (reply.failedJobsOf !== undefined) return <FailedJobsHint queue={reply.failedJobsOf} />
-    if (error === null && reply.service !== undefined) return <Service service={reply.service} nowMs={reply.nowMs} />
+    if (reply.service !== undefined) return <Service service={reply.service} nowMs={reply.nowMs} error={error} />
     if (reply.exceededChildren !== null)
       return (
         <p class="hint">With over {countText(reply.exceededChildren)} nodes, this one is not checked for locks and queues.</p>
@@ -70,6 +72,7 @@ export function RecipeView({ path, jobs, childCount }: RecipeViewProps): JSX.Ele
       <h2>
         {title} {recipe.path !== path && <NodeLink path={recipe.path} text={recipe.path} />}
       </h2>
+      <OutdatedHint error={error} />
       {recipe.kind === 'queue' ? (
         <QueueView
           queue={recipe}
@@ -114,13 +117,14 @@ function RecipesBelow({ path }: { readonly path: string }): JSX.Element | null {
     { path },
     hasFound ? SEARCH_REFRESH_MS : FRUITLESS_SEARCH_REFRESH_MS,
   )
-  const isEmpty = error !== null || reply === null || reply.queues.length + reply.locks.length === 0
+  const isEmpty = reply === null || reply.queues.length + reply.locks.length === 0
   useEffect(() => setFound((before) => before || !isEmpty), [isEmpty])
   if (isEmpty) return null
   return (
     <>
       {reply.queues.length > 0 && <QueueTable queues={reply.queues} connectOptions={reply.connectOptions} />}
       {reply.locks.length > 0 && <LockTable locks={reply.locks} />}
+      <OutdatedHint error={error} />
       {reply.isIncomplete && (
         <p class="hint">There may be more: the search left out nodes that are protected or too many. Open a deeper path.</p>
       )}
@@ -259,14 +263,17 @@ function Shards({ partitioner }: { readonly partitioner: PartitionerState }): JS
 function Service({
   service: { instances, unlistedCount },
   nowMs,
+  error,
 }: {
   readonly service: ServiceView
   readonly nowMs: number
+  readonly error: RequestError | null
 }): JSX.Element {
   const addresses = useAddresses(instances)
   return (
     <section class="panel recipe" aria-label="Service">
       <h2>Service</h2>
+      <OutdatedHint error={error} />
       <table class="cards jobs">
         <Head columns={['Instance', 'Session', 'Since']} />
         <tbody>
