@@ -1,6 +1,7 @@
 // Tests in a real browser that the console's forms recover from outages and concurrent changes, and work by keyboard alone.
 
 import { connect } from '@tskeeper/client'
+import { FifoQueue } from '@tskeeper/recipes'
 import type { Locator } from 'playwright-core'
 import { afterEach, aroundAll, expect, test } from 'vitest'
 import { until } from '../../support/waiting.ts'
@@ -346,4 +347,43 @@ test('a double click toggles once, removes one ACL entry, and neither skips the 
   expect(await page.getByLabel('New data').inputValue()).toBe('new')
   await button('Cancel').click()
   expect(await dataOf('/twice')).toBe('old')
+})
+
+test('the focus stays on "Previous" at the first page, and in the queue when a listed job is gone', async () => {
+  const { page, client } = stage
+  const queue = new FifoQueue(client, '/paged')
+  for (let index = 0; index < 51; index++) await queue.put(`mail ${index}`)
+  const view = page.getByRole('region', { name: 'Queue', exact: true })
+  await stage.open('#/tree/paged')
+  await view.getByRole('group').getByText('Waiting').click()
+  await button('Next').click()
+  await view.getByText('mail 50').waitFor()
+  await button('Previous').press('Enter')
+  const first = view.getByRole('row', { name: 'mail 0' })
+  await first.waitFor()
+  await focused(button('Previous'))
+
+  await first.getByRole('link').focus()
+  await queue.take()
+  await focused(view)
+})
+
+test.each(['history', 'changes'])('in the view %s, the focus stays on the last "Show older changes"', async (view) => {
+  const { page, client } = stage
+  await client.create(`/${view}`)
+  for (let index = 0; index < 55; index++) await client.set(`/${view}`, String(index))
+  await stage.open(`#/${view}/${view}`)
+  await button('Show older changes').press('Enter')
+  await page.locator('.events > li').nth(55).waitFor()
+  await focused(button('Show older changes'))
+  expect(await button('Show older changes').isDisabled()).toBe(true)
+})
+
+test('the last "More…" of the tree passes the focus to the first new row', async () => {
+  const { page, client } = stage
+  await client.create('/wide')
+  await Promise.all(Array.from({ length: 102 }, (_, index) => client.create(`/wide/row-${100 + index}`)))
+  await stage.open('#/tree/wide')
+  await page.getByRole('treeitem', { name: /^More/ }).press('Enter')
+  await focused(page.getByRole('treeitem', { name: 'row-200' }))
 })

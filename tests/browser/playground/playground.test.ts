@@ -133,6 +133,14 @@ test('"Start again" leaves the focus on the button of the first step', async () 
   await page.locator('#next:focus').getByText('Send create /config v1').waitFor()
 })
 
+test('the focus stays in the picture when the focused message arrives', async () => {
+  await playground.open('#view=write&at=2025&do=[[2000,"step"]]')
+  await page.getByRole('button', { name: /^request, from/ }).focus()
+  await page.getByRole('button', { name: 'Next message' }).dispatchEvent('click')
+  await playground.settle()
+  expect(await page.locator('.stage:focus').count()).toBe(1)
+})
+
 test('20 seeds of the simulator give the same hash as in Node', async () => {
   for (const seed of SEEDS) {
     const [{ hash }] = await Promise.all([

@@ -8,6 +8,8 @@ export interface HistoryState {
   readonly reply: HistoryReply | null
   readonly error: RequestError | null
   readonly isReading: boolean
+  /** Whether the user has asked for more than the first page. */
+  readonly isExtended: boolean
   /** The time that the last page took to load. */
   readonly durationMs: number
   /** Reloads from the first page. */
@@ -20,7 +22,7 @@ export interface HistoryState {
 /** Loads the changes of a node or subtree, one page at a time. A changed `query` takes effect at the next `refresh` or `restart`. */
 export function useHistory(query: Readonly<Record<string, string | number>>): HistoryState {
   const [wanted, setWanted] = useState<{ readonly start: ChangePlace | null }>({ start: null })
-  const [state, setState] = useState<Omit<HistoryState, 'refresh' | 'restart' | 'readOlder'>>({
+  const [state, setState] = useState<Omit<HistoryState, 'isExtended' | 'refresh' | 'restart' | 'readOlder'>>({
     reply: null,
     error: null,
     isReading: true,
@@ -48,7 +50,13 @@ export function useHistory(query: Readonly<Record<string, string | number>>): Hi
     setState((before) => ({ ...before, reply: null, error: null }))
   }
   useRetry(state.isReading ? null : state.error, () => want(wanted.start))
-  return { ...state, refresh: () => want(null), restart, readOlder: () => want(state.reply?.next ?? null) }
+  return {
+    ...state,
+    isExtended: wanted.start !== null,
+    refresh: () => want(null),
+    restart,
+    readOlder: () => want(state.reply?.next ?? null),
+  }
 }
 
 function joined(newer: HistoryReply, older: HistoryReply): HistoryReply {

@@ -1,5 +1,6 @@
 // A browser drops the focus to the page's body when the focused element is removed, and a keyboard user must then start from the
-// top. Here it moves to the nearest element that is marked `data-takes-focus`, or else to the surrounding dialog or main region.
+// top. Here it moves to the nearest element that is marked `data-takes-focus`, but never out of the surrounding section, dialog or main
+// region. Without such an element, that region takes the focus.
 
 export function keepFocus(): void {
   /** The focused element and its ancestors, as they were when it got the focus. */
@@ -21,6 +22,10 @@ function successorIn(chain: readonly Element[]): HTMLElement | null {
     if (ancestor instanceof HTMLElement && ancestor.matches('dialog, main')) return ancestor
     const marked = ancestor.querySelector<HTMLElement>('[data-takes-focus=true]')
     if (marked !== null) return marked
+    if (ancestor instanceof HTMLElement && ancestor.matches('section')) {
+      ancestor.tabIndex = -1
+      return ancestor
+    }
   }
   return null
 }

@@ -93,7 +93,8 @@ export function QueueView({ queue, page, nowMs, choice, connectOptions }: QueueV
       {(failed ?? 0) > 0 && <Command purpose="retry the failed jobs" text={command('--requeue all')} />}
       <div class="job-lists">
         <RadioGroup label="Jobs to list" options={LISTS} value={state} onChoose={(chosen) => choose(chosen, [])} />
-        {(cursors.length > 0 || next !== null) && (
+        {/* The buttons stay while a page loads, so that they keep the focus. */}
+        {state !== null && (
           <p class="recipe-parts">
             <Button data-repeats isDisabled={cursors.length === 0} onClick={() => choose(state, cursors.slice(0, -1))}>
               Previous

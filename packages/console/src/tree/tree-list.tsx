@@ -1,5 +1,5 @@
 import type { JSX, TargetedKeyboardEvent } from 'preact'
-import { useRef } from 'preact/hooks'
+import { useRef, useState } from 'preact/hooks'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { countText } from '../text/quantities.ts'
@@ -17,6 +17,12 @@ export function TreeList({ tree, selected }: TreeListProps): JSX.Element {
   const list = useRef<HTMLUListElement>(null)
   const rows = visibleTreeRows(tree.branches)
   const tabStop = tabStopOf(rows, selected)
+  // The last "More…" vanishes when it is pressed. The row that takes its place then takes the focus, too.
+  const [extendedIndex, setExtendedIndex] = useState<number | null>(null)
+  const extend = (path: string, index: number): void => {
+    setExtendedIndex(index)
+    tree.extend(path)
+  }
   const focusRow = (index: number): void => {
     const row = list.current?.querySelectorAll<HTMLElement>('[role=treeitem]')[index]
     row?.focus()
@@ -39,6 +45,8 @@ export function TreeList({ tree, selected }: TreeListProps): JSX.Element {
               tree={tree}
               isSelected={row.path === selected}
               isTabStop={row.path === tabStop}
+              takesFocus={extendedIndex === null ? row.path === tabStop : index === extendedIndex}
+              onFocus={() => setExtendedIndex(null)}
               onKey={(event) => handleKey(event, row, index)}
             />
           ) : (
@@ -49,7 +57,7 @@ export function TreeList({ tree, selected }: TreeListProps): JSX.Element {
               class="tree-more"
               data-repeats
               style={{ '--steps': treeRowIndent(row.level) }}
-              onClick={() => tree.extend(row.path)}
+              onClick={() => extend(row.path, index)}
               onKeyDown={(event) => handleKey(event, row, index)}
             >
               More… <small>{countText(row.shown)} shown</small>
@@ -66,10 +74,13 @@ interface NodeRowProps {
   readonly tree: TreeViewState
   readonly isSelected: boolean
   readonly isTabStop: boolean
+  /** Whether the row gets the focus if the focused row is removed. */
+  readonly takesFocus: boolean
+  readonly onFocus: () => void
   readonly onKey: (event: TargetedKeyboardEvent<HTMLElement>) => void
 }
 
-function NodeRow({ row, tree, isSelected, isTabStop, onKey }: NodeRowProps): JSX.Element {
+function NodeRow({ row, tree, isSelected, isTabStop, takesFocus, onFocus, onKey }: NodeRowProps): JSX.Element {
   const { path, name, level, child, isOpen } = row
   const facts = child?.facts ?? null
   const childCount = facts?.childCount ?? 0
@@ -86,7 +97,8 @@ function NodeRow({ row, tree, isSelected, isTabStop, onKey }: NodeRowProps): JSX
       aria-selected={isSelected}
       {...(canOpen ? { 'aria-expanded': isOpen } : {})}
       tabIndex={isTabStop ? 0 : -1}
-      data-takes-focus={isTabStop}
+      data-takes-focus={takesFocus}
+      onFocus={onFocus}
       onKeyDown={onKey}
     >
       <span

@@ -1,5 +1,6 @@
 import { render } from 'preact'
 import { ignoreDoubleClicks } from '../../../console/src/layout/double-clicks.ts'
+import { keepFocus } from '../../../console/src/layout/keep-focus.ts'
 import { App } from './app.tsx'
 import { PlaybackController } from './playback-controller.ts'
 
@@ -21,6 +22,7 @@ function onFrame(nowMs: number): void {
 }
 
 ignoreDoubleClicks()
+keepFocus()
 addEventListener('hashchange', ({ newURL }) => void player.open(new URL(newURL).hash))
 void player.open(location.hash)
 requestAnimationFrame(onFrame)
