@@ -6,7 +6,7 @@ import { AccessNotice } from './auth/access-notice.tsx'
 import { SignInPage } from './auth/sign-in-page.tsx'
 import { type Access, useAccess } from './auth/use-access.ts'
 import { ConfigurationPage } from './configuration/configuration-page.tsx'
-import { DraftsProvider } from './edit/drafts.tsx'
+import { DraftNotice, DraftsProvider } from './edit/drafts.tsx'
 import { Header } from './layout/header.tsx'
 import { LogPage } from './log/log-page.tsx'
 import { OverviewPage } from './overview/overview-page.tsx'
@@ -28,7 +28,12 @@ export function App(): JSX.Element {
 
 function Screen({ visit, notice, setVisit, refresh, signOut }: Access): JSX.Element | null {
   if (visit === 'asking') return null
-  const shown = notice === null ? null : <AccessNotice notice={notice} />
+  const shown = (
+    <>
+      {notice !== null && <AccessNotice notice={notice} />}
+      <DraftNotice />
+    </>
+  )
   if (visit === 'out') return <SignInPage notice={shown} onSignedIn={setVisit} />
   return (
     <Console

@@ -55,14 +55,18 @@ async function openAsApp(): Promise<Stage> {
   return stage
 }
 
-async function showGoldAsApp(stage: Stage): Promise<void> {
-  const { page } = stage
+async function addApp(page: Page): Promise<void> {
   await click(page, 'Reading as anyone')
   await page.getByLabel('User').fill('app')
   await page.getByLabel('Password').fill('secret')
   await click(page, 'Add')
   await page.getByText('digest:app').waitFor()
   await click(page, 'Close')
+}
+
+async function showGoldAsApp(stage: Stage): Promise<void> {
+  const { page } = stage
+  await addApp(page)
   await stage.open('#/tree/vault/gold')
   await page.getByLabel('Data').getByText('nine bars').waitFor()
 }
@@ -87,24 +91,46 @@ async function edit(page: Page, text: string): Promise<void> {
   await page.getByRole('button', { name: 'Edit', exact: true }).waitFor()
 }
 
-/** Starts the server of `npm start`, and returns the address that it prints. */
-async function startQuickstart(): Promise<string> {
+interface Quickstart {
+  /** The address that the server has printed, with its token. */
+  readonly url: string
+  /** Resolves with the new address. */
+  readonly restart: () => Promise<string>
+}
+
+/** Starts the server of `npm start`. */
+async function startQuickstart(): Promise<Quickstart> {
   let port = await freePort()
   while (!(await isPortFree(port + QUICKSTART_ADMIN_PORT_OFFSET))) port = await freePort()
   const directory = createServerDirectory()
   const command = [process.execPath, PROGRAM, 'serve', '--quickstart', '--port', String(port)]
-  const server = new LoggedProcess({ command, directory, logPath: join(directory, 'out') })
+  const servers: LoggedProcess[] = []
   onTestFinished(async () => {
-    await server.kill()
+    await servers.at(-1)?.kill()
     removeServerDirectory(directory)
   })
-  const printed = (): string => /with a browser: (\S+)\n/.exec(server.log())?.[1] ?? ''
-  await until(() => printed() !== '', 'the server prints its address', 60_000)
-  return printed()
+  const restart = async (): Promise<string> => {
+    await servers.at(-1)?.kill()
+    const server = new LoggedProcess({ command, directory, logPath: join(directory, `out-${servers.length}`) })
+    servers.push(server)
+    const printed = (): string => /with a browser: (\S+)\n/.exec(server.log())?.[1] ?? ''
+    await until(() => printed() !== '', 'the server prints its address', 60_000)
+    return printed()
+  }
+  return { url: await restart(), restart }
+}
+
+/** Signs in at a quickstart server, and begins to edit the root node. */
+async function openQuickstartDraft(url: string): Promise<Stage> {
+  const stage = await open(url)
+  await stage.page.getByRole('link', { name: 'Tree' }).click()
+  await click(stage.page, 'Edit')
+  await stage.page.getByLabel('New data').fill('my draft')
+  return stage
 }
 
 test("on quickstart's server the token is enough to create, edit, delete and restore, and nothing else is", async () => {
-  const url = await startQuickstart()
+  const { url } = await startQuickstart()
   const stage = await open(url)
   const { page } = stage
   await page.getByRole('link', { name: 'Tree' }).click()
@@ -135,6 +161,55 @@ test("on quickstart's server the token is enough to create, edit, delete and res
   expect(await statusOf({})).toBe(200)
   await page.context().clearCookies()
   expect(await statusOf({})).toBe(401)
+})
+
+test("a draft outlives the restart of quickstart's server, but only in memory and behind the sign-in", async () => {
+  const quickstart = await startQuickstart()
+  const stage = await openQuickstartDraft(quickstart.url)
+  const { page } = stage
+  const url = await quickstart.restart()
+  await page.getByText('To keep your unsaved edits, sign in again in this tab.').waitFor()
+  await stage.checkWidths('draft-signed-out')
+  expect(await page.content()).not.toContain('my draft')
+  expect(await page.evaluate(() => localStorage.length + sessionStorage.length)).toBe(0)
+  await page.goto(url)
+  const notice = page.getByText('This tab has kept an unsaved edit of')
+  await notice.getByRole('link').click()
+  expect(await page.getByLabel('New data').inputValue()).toBe('my draft')
+  await stage.checkWidths('draft-kept')
+  for (const name of ['Review', 'Save']) await click(page, name)
+  await page.locator('.data > pre').getByText('my draft').waitFor()
+  expect(await notice.count()).toBe(0)
+})
+
+test("the restart of quickstart's server discards a draft that was written with a user, and says so", async () => {
+  const quickstart = await startQuickstart()
+  const stage = await openQuickstartDraft(quickstart.url)
+  const { page } = stage
+  await addApp(page)
+  await page.getByLabel('New data').fill('a secret')
+  const url = await quickstart.restart()
+  const notice = page.getByText('The unsaved edits of its users were discarded')
+  await notice.waitFor()
+  await page.goto(url)
+  await page.getByRole('link', { name: 'Tree' }).click()
+  await page.getByRole('button', { name: 'Edit', exact: true }).waitFor()
+  await click(page, 'Dismiss')
+  await notice.waitFor({ state: 'detached' })
+})
+
+test.each(['this', 'another'])("a sign-out in %s tab discards a draft on quickstart's server", async (tab) => {
+  const { url } = await startQuickstart()
+  const { page } = await openQuickstartDraft(url)
+  const leaving = tab === 'this' ? page : await page.context().newPage()
+  if (leaving !== page) await leaving.goto(url)
+  await click(leaving, 'Sign out')
+  await page.bringToFront()
+  await signInPage(page)
+  await page.goto(url)
+  await page.getByRole('link', { name: 'Tree' }).click()
+  await page.getByRole('button', { name: 'Edit', exact: true }).waitFor()
+  expect(await page.getByText('unsaved edit of').count()).toBe(0)
 })
 
 test('a token that is pasted into the open tab signs in, and a wrong one signs nobody out', async () => {

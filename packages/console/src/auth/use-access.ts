@@ -4,6 +4,7 @@ import type { AbsentMember, SignOutReply, VisitReply } from '@tskeeper/server/in
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { apiGet, apiPost, RequestError, setSignedOutHandler } from '../api/request.ts'
 import { signIn } from './sign-in-page.tsx'
+import { announceSignOut } from './sign-out-channel.ts'
 
 export type Notice =
   | { readonly kind: 'problem' | 'token refused'; readonly text: string }
@@ -51,6 +52,7 @@ export function useAccess(): Access {
     )
   }
   const signOut = (): void => {
+    announceSignOut()
     setState(({ visit }) => ({ visit, notice: { kind: 'signing out' } }))
     apiPost<SignOutReply>('sign-out', {}, AbortSignal.timeout(SIGN_OUT_MS_MAX)).then(
       ({ absent }) => setState({ visit: 'out', notice: absent.length === 0 ? null : { kind: 'partly signed out', absent } }),

@@ -8,7 +8,7 @@ import { DiffView } from '../text/diff-view.tsx'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { diffLines } from '../text/line-diff.ts'
 import { base64OfText } from '../text/node-data.ts'
-import type { Draft, NodeText } from './drafts.tsx'
+import type { Draft, NodeText } from './draft-store.ts'
 import { fromEditorText, jsonErrorIntroducedByEdit } from './editor-text.ts'
 
 interface DataEditorProps {

@@ -1,30 +1,21 @@
-// Unsaved edits of node data. They outlive their editor, so that the user can look at other pages meanwhile. They stay in memory
-// and end with the sign-in or the removal of its users, because they may contain protected data.
+// Unsaved edits of node data. They outlive their editor, so that the user can look at other pages meanwhile.
 
 import type { VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import { type ComponentChildren, createContext, type JSX } from 'preact'
 import { useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { onSignOut } from '../auth/sign-out-channel.ts'
 import type { Access } from '../auth/use-access.ts'
-import { toEditorText } from './editor-text.ts'
+import { routeHash } from '../route.ts'
+import { EscapedText } from '../text/escaped-text.tsx'
+import { afterVisitChange, type Draft, type DraftStore, isChanged, NO_DRAFTS, withDraft } from './draft-store.ts'
 
-/** A node's data with the fields that tell whether it has changed. */
-export interface NodeText {
-  readonly text: string
-  readonly version: number
-  readonly czxid: number
+interface Drafts {
+  readonly store: DraftStore
+  readonly update: (change: (before: DraftStore) => DraftStore) => void
+  readonly visit: Access['visit']
 }
 
-export interface Draft {
-  /** The data that the edit replaces. */
-  readonly base: NodeText
-  readonly typed: string
-  /** The data of the last attempt to save, which may have been applied although its reply was lost. */
-  readonly sent?: string
-}
-
-type Drafts = ReadonlyMap<string, Draft>
-
-const DraftsContext = createContext<readonly [Drafts, (change: (before: Drafts) => Drafts) => void]>([new Map(), () => {}])
+const DraftsContext = createContext<Drafts>({ store: NO_DRAFTS, update: () => {}, visit: 'out' })
 
 export function DraftsProvider({
   visit,
@@ -33,36 +24,63 @@ export function DraftsProvider({
   readonly visit: Access['visit']
   readonly children: ComponentChildren
 }): JSX.Element {
-  const state = useState<Drafts>(new Map())
-  const owner = useRef<VisitReply | 'out'>('out')
+  const [store, update] = useState(NO_DRAFTS)
+  const lastVisit = useRef<VisitReply | 'out'>('out')
   useLayoutEffect(() => {
-    if (visit === 'asking' || continues(owner.current, visit)) return
-    owner.current = visit
-    state[1](new Map())
+    if (visit === 'asking') return
+    const before = lastVisit.current
+    lastVisit.current = visit
+    update((current) => afterVisitChange(current, before, visit))
   }, [visit])
-  const isAnyChanged = [...state[0].values()].some(({ base, typed }) => typed !== toEditorText(base.text))
+  useEffect(() => onSignOut(() => update(NO_DRAFTS)), [])
+  const isAnyChanged = store.drafts.some(isChanged)
   useEffect(() => {
     if (!isAnyChanged) return
     const askFirst = (event: Event): void => event.preventDefault()
     addEventListener('beforeunload', askFirst)
     return () => removeEventListener('beforeunload', askFirst)
   }, [isAnyChanged])
-  return <DraftsContext.Provider value={state}>{children}</DraftsContext.Provider>
-}
-
-/** A restart also forgets the users, but keeps the drafts: the operator adds the user again, and saves. */
-function continues(before: VisitReply | 'out', now: VisitReply | 'out'): boolean {
-  return before !== 'out' && now !== 'out' && now.signInId === before.signInId && now.usersRemovedMs <= before.usersRemovedMs
+  return <DraftsContext.Provider value={{ store, update, visit }}>{children}</DraftsContext.Provider>
 }
 
 /** The draft of a node, and its setter. Null means that the node is not being edited. */
 export function useDraft(path: string): readonly [Draft | null, (draft: Draft | null) => void] {
-  const [drafts, update] = useContext(DraftsContext)
-  const setDraft = (draft: Draft | null): void =>
-    update((before) =>
-      draft === null ? new Map([...before].filter(([each]) => each !== path)) : new Map(before).set(path, draft),
-    )
-  return [drafts.get(path) ?? null, setDraft]
+  const { store, update, visit } = useContext(DraftsContext)
+  const setDraft = (draft: Draft | null): void => {
+    if (typeof visit !== 'string') update((before) => withDraft(before, path, draft, visit))
+  }
+  return [store.drafts.find((each) => each.path === path)?.draft ?? null, setDraft]
+}
+
+/** Tells what the end of a sign-in has done to the drafts. It names no node until somebody has signed in again. */
+export function DraftNotice(): JSX.Element | null {
+  const { store, update, visit } = useContext(DraftsContext)
+  const isSignedIn = typeof visit !== 'string'
+  const kept = store.drafts.filter(({ signInId }) => !isSignedIn || signInId !== visit.signInId)
+  if (kept.length === 0 && !store.hasDiscarded) return null
+  return (
+    <div class="problem-box access-notice" role="status">
+      {store.hasDiscarded && (
+        <p>
+          A sign-in has ended. The unsaved edits of its users were discarded, because they may contain protected data.{' '}
+          <button type="button" onClick={() => update((before) => ({ ...before, hasDiscarded: false }))}>
+            Dismiss
+          </button>
+        </p>
+      )}
+      {!isSignedIn && kept.length > 0 && <p>Your sign-in has ended. To keep your unsaved edits, sign in again in this tab.</p>}
+      {isSignedIn &&
+        kept.map(({ path }) => (
+          <p key={path}>
+            This tab has kept an unsaved edit of{' '}
+            <a href={routeHash({ page: 'tree', path })}>
+              <EscapedText text={path} />
+            </a>
+            .
+          </p>
+        ))}
+    </div>
+  )
 }
 
 /** Shows the draft of a node that cannot be edited at the moment, so that the user can copy it. */
