@@ -7,7 +7,7 @@ import type { TimelineReply } from '@tskeeper/server/internal/admin/console/api'
 import type { Locator } from 'playwright-core'
 import { afterEach, aroundAll, expect, test } from 'vitest'
 import { until } from '../../support/waiting.ts'
-import { AXE, adminPort, launchBrowser, PASSWORD, planEnsemble, Stage, WIDE } from './stage.ts'
+import { AXE, adminPort, launchBrowser, NARROW, PASSWORD, planEnsemble, Stage, WIDE } from './stage.ts'
 
 const MISTAKES = { enforceQuota: 'yes', forceSync: 'false', snapCount: 1, snapCuont: 5, 'ssl.keyStore.password': 'hush' }
 
@@ -117,6 +117,43 @@ test('failed jobs have pages with their reasons, Back returns to the page, and c
   )
   await stage.checkWidths('failed-jobs')
 })
+
+test('a long reason or name does not squeeze the other columns of its table', async () => {
+  const { page, client } = stage
+  const long = 'the mail server has refused the message '.repeat(20)
+  const queue = new FifoQueue(client, '/wordy/mails')
+  for (const reason of [long, 'bounce']) {
+    await queue.put('{"to":"ann@example.com"}')
+    await (await queue.take()).fail({ reason })
+  }
+  await using _lease = await new Lock(client, '/wordy/locks/orders', { data: long }).acquire()
+  for (const [name, hash, cells] of [
+    ['failed-jobs', '#/tree/wordy/mails?jobs=failed', 'tbody th a, .payload code'],
+    ['queue', '#/tree/wordy/mails', 'tbody th a'],
+    ['locks', '#/tree/wordy/locks', 'tbody th a, [data-label=Kind]'],
+    ['lock', '#/tree/wordy/locks/orders', '[data-label=Session] code'],
+  ] as const) {
+    await stage.open('#/log')
+    await stage.open(hash)
+    await page.locator('.recipe').getByText('has refused the message').waitFor()
+    for (const width of [NARROW.width, 1024, WIDE.width]) {
+      await page.setViewportSize({ ...WIDE, width })
+      await stage.checkView(`wordy-${name}-${width}`)
+      const lineCounts = await page.locator('.recipe').locator(cells).evaluateAll(countLines)
+      expect(lineCounts, name).not.toEqual([])
+      expect(Math.max(...lineCounts), `${name} at ${width}`).toBeLessThanOrEqual(2)
+    }
+  }
+})
+
+/** Runs in the page. */
+function countLines(elements: Element[]): number[] {
+  return elements.map((element) => {
+    const range = document.createRange()
+    range.selectNodeContents(element)
+    return new Set([...range.getClientRects()].map(({ top }) => Math.round(top))).size
+  })
+}
 
 test("a queue shows the end of a timed pause and its jobs' ages, and no pause that is over", async () => {
   const { page, client } = stage
