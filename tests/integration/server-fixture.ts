@@ -1,6 +1,6 @@
 // A server in the test's own process, with raw clients. It uses real sockets, files and timers, like an installed one.
 
-import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -8,6 +8,7 @@ import type { RunningServer, Runtime, ServerConfig } from '@tskeeper/server'
 import type { Properties } from '@tskeeper/testing'
 import { TestServer } from '../../packages/testing/src/test-server.ts'
 import { assertThreadsStarted, TEST_THREADS } from '../support/io-threads.ts'
+import { copyLiveDirectory } from '../support/live-copy.ts'
 import { RawClient, type RawClientOptions } from '../support/raw-client.ts'
 import { RawConnection } from '../support/raw-connection.ts'
 import { RecordingLogger } from '../support/recording-logger.ts'
@@ -180,15 +181,4 @@ function withoutEmpty(properties: Properties): Properties {
 function bindFreePorts(config: ServerConfig): ServerConfig {
   const free = (port: number | null): number | null => (port === null ? null : 0)
   return { ...config, clientPort: free(config.clientPort), secureClientPort: free(config.secureClientPort) }
-}
-
-/** A call in the thread pool may rename a file during the copy. No further call begins while this blocks, so the attempts end. */
-function copyLiveDirectory(source: string, target: string): void {
-  try {
-    cpSync(source, target, { recursive: true })
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT' || !existsSync(source)) throw error
-    rmSync(target, { recursive: true })
-    copyLiveDirectory(source, target)
-  }
 }

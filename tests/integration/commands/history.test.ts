@@ -1,10 +1,10 @@
 // Tests the history commands against real servers.
 
-import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { runCommand } from '../../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../support/fake-environment.ts'
+import { copyLiveDirectory } from '../../support/live-copy.ts'
 import { RawCreateMode } from '../../support/raw-records.ts'
 import { until } from '../../support/waiting.ts'
 import { ADMIN } from '../admin-properties.ts'
@@ -140,7 +140,7 @@ test('the journals of other members identify their clients', async () => {
     `(if there is a journal of server ${follower}, it names the client)`,
   )
   const copy = join(ensemble.directory, 'copy')
-  cpSync(ensemble.dataDirectory(follower), copy, { recursive: true })
+  copyLiveDirectory(ensemble.dataDirectory(follower), copy)
   const story = await run('why', '/lock', '--data', data, '--journal', copy)
   expect(story).toMatch(/ of 127\.0\.0\.1:\d+, which expired after a time-out of /)
   expect(story).toMatch(new RegExp(`^At .* server ${follower} was stopped\\. Its journal does not tell for how long\\.$`, 'm'))

@@ -1,6 +1,6 @@
 // Tests `tskeeper restore` with ensembles in this process: its output, its refusals and its comparison of the members.
 
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
@@ -15,6 +15,7 @@ import { PreparerFixture } from '../../../packages/core/test/txn/preparer-fixtur
 import { NodeDisk } from '../../../packages/storage/src/disk/node-disk.ts'
 import { writeSnapshotNow } from '../../../packages/storage/src/snapshot/snapshot-writer.ts'
 import { FakeEnvironment } from '../../support/fake-environment.ts'
+import { copyLiveDirectory } from '../../support/live-copy.ts'
 import { ManualClock } from '../../support/manual-runtime.ts'
 import { RawCreateMode } from '../../support/raw-records.ts'
 import { ADMIN } from '../admin-properties.ts'
@@ -107,7 +108,7 @@ test('a data directory leads to its dataLogDir, but a copy of it does not', asyn
   const copy = join(FOLDER, 'apart-copy')
   await using server = await ServerFixture.start({ dataLogDir })
   const dataDir = join(server.directory, 'data')
-  cpSync(dataDir, copy, { recursive: true })
+  copyLiveDirectory(dataDir, copy)
   await (await server.connect()).create('/logged')
   expect(await openBackup(dataDir, null, server.directory)).toMatchObject({ nodeCount: 6, isWithoutLogs: false })
   expect(await openBackup(copy, null, server.directory)).toMatchObject({ nodeCount: 5, isWithoutLogs: true })
@@ -121,7 +122,7 @@ test('replays a directory to its last transaction without modifying it', async (
   await client.sync('/')
   // A copy of the files while the server runs.
   const copy = join(FOLDER, 'copy')
-  cpSync(ensemble.dataDirectory(leader), copy, { recursive: true })
+  copyLiveDirectory(ensemble.dataDirectory(leader), copy)
   const names = readdirSync(join(copy, 'version-2'))
   for (let i = 0; i < 20; i++) await client.delete(`/n${i}`)
   const { exitCode, stdout } = await restore('copy', [ensemble.adminUrl(leader)])
@@ -168,8 +169,8 @@ test('refuses a directory without logs, as when --logs was forgotten', async () 
   await (await ensemble.connect(leader)).create('/logged')
   const logs = join(FOLDER, 'only-logs')
   const snapshots = join(FOLDER, 'only-snapshots')
-  cpSync(ensemble.dataDirectory(leader), logs, { recursive: true, filter: (path) => !/snapshot\.\w+$/.test(path) })
-  cpSync(ensemble.dataDirectory(leader), snapshots, { recursive: true, filter: (path) => !/log\.\w+$/.test(path) })
+  copyLiveDirectory(ensemble.dataDirectory(leader), logs, (path) => !/snapshot\.\w+$/.test(path))
+  copyLiveDirectory(ensemble.dataDirectory(leader), snapshots, (path) => !/log\.\w+$/.test(path))
   const forgotten = await restore(snapshots, [ensemble.adminUrl(leader)])
   expect([forgotten.exitCode, forgotten.stderr]).toEqual([
     1,

@@ -12,6 +12,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest'
 import { runCommand } from '../../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../support/fake-environment.ts'
 import { PROGRAM } from '../../support/installation.ts'
+import { copyLiveDirectory } from '../../support/live-copy.ts'
 import { createServerDirectory, removeServerDirectory } from '../../support/server-process.ts'
 import { isPosix } from '../../support/system.ts'
 import { ADMIN } from '../admin-properties.ts'
@@ -53,11 +54,7 @@ async function namesIn(server: ServerFixture): Promise<string> {
 }
 
 function copyFiles(server: ServerFixture, name: string): string {
-  // A background snapshot may rename its temporary file at any moment.
-  cpSync(server.dataFolder, join(directory, name), {
-    recursive: true,
-    filter: (path) => !/unfinished-snapshot|\.tmp$/.test(path),
-  })
+  copyLiveDirectory(server.dataFolder, join(directory, name), (path) => !/unfinished-snapshot|\.tmp$/.test(path))
   return join(directory, name)
 }
 

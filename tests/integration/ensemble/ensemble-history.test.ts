@@ -120,7 +120,7 @@ test('concurrent requests of different sessions may take effect in any order, bu
 
 test("the client's manual states the scope of the ordering guarantee", () => {
   const page = readFileSync(new URL('../../../docs/using/client.md', import.meta.url), 'utf8')
-  expect(page).toMatch(/order holds for one session.*between two sessions there is none/is)
+  expect(page).toMatch(/order holds for one session.*different sessions have no such order/is)
 })
 
 test.for<[string, (scene: Scene) => void, RegExp]>([
