@@ -135,7 +135,11 @@ function* offeredJobs(queue: KnownQueue, terms: WorkerTerms, search: DueSearch):
 }
 
 /** The free jobs that are due, in the queue's order. */
-export function dueJobs({ index, newer }: Pick<KnownQueue, 'index' | 'newer'>, isRankTime: boolean, search: DueSearch): Jobs {
+export function dueJobs(
+  { index, newer }: Pick<KnownQueue, 'index' | 'newer'>,
+  isRankTime: boolean,
+  search: DueSearch,
+): Iterable<JobRow> {
   const dueIn = (list: 'inPlace' | 'retries' | 'byTime', compare: (left: JobRow, right: JobRow) => number): Jobs => {
     const applied = index[list].due(search)
     if (newer === undefined) return applied
@@ -150,4 +154,5 @@ function precedesRetry(job: JobRow, retry: JobRow): boolean {
   return job.rank === retry.rank ? job.joinedMs <= retry.joinedMs : job.rank < retry.rank
 }
 
+/** Exported functions must not use this type: the package's declarations also serve TypeScript 5.2, which lacks it. */
 type Jobs = IteratorObject<JobRow, undefined>

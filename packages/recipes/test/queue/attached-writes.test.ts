@@ -176,7 +176,8 @@ test("an attached job's delay, age and id count from the acknowledgement, and it
 })
 
 test('puts and attached puts keep their order after the sequence numbers are used up', async () => {
-  await using world = await World.start()
+  // Only our servers let a client set the counter.
+  await using world = await World.start({})
   const zk = await world.client()
   const [one, two] = stages(zk)
   await one.put('doc')
