@@ -127,8 +127,9 @@ function* offeredJobs(queue: KnownQueue, terms: WorkerTerms, search: DueSearch):
   for (const job of dueJobs(queue, terms.isRankTime, search)) {
     scanCount += 1
     if (scanCount > queue.scanMax) break
-    if (skipped.has(job.name)) continue
-    if (demoted.has(job.name)) demotedJobs.push(job)
+    // The sets are nearly always empty, and hashing a name is expensive.
+    if (skipped.size > 0 && skipped.has(job.name)) continue
+    if (demoted.size > 0 && demoted.has(job.name)) demotedJobs.push(job)
     else yield job
   }
   yield* demotedJobs

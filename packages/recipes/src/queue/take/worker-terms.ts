@@ -77,7 +77,7 @@ export class WorkerTerms {
   }
 
   recordClaim({ name }: JobName): void {
-    if (!this.#passedOver.has(name)) this.#claimCount += 1
+    if (this.#passedOver.size === 0 || !this.#passedOver.has(name)) this.#claimCount += 1
   }
 
   /** Skips a job for `delayMs`, and then lets as many other jobs go first as the queue has now. */
