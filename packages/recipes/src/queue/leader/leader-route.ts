@@ -4,6 +4,7 @@ import { isZooKeeperError, TransactionError } from '@tskeeper/client'
 import type { HeldJob } from '@tskeeper/client/internal/recipe-hooks'
 import type * as queues from '@tskeeper/protocol/queues'
 import { recheckIntervalMs } from '../../session/background-loop.ts'
+import type { Knowledge } from '../take/claims-directory.ts'
 import type { JobClaims } from '../take/job-claims.ts'
 import type { SourceQueue } from '../take/source-queue.ts'
 import { type Finding, REST_MS, type Step, type WorkerSlots } from '../take/take-states.ts'
@@ -19,6 +20,7 @@ export class LeaderRoute {
   readonly #leader: LeaderClaims
   /** The member's last answer. */
   #outlook: Outlook | null = null
+  #outlookAge: 'fresh' | 'from before a wait' = 'fresh'
   /** How many jobs the last look asked for. */
   #lookedCount = 0
 
@@ -50,8 +52,7 @@ export class LeaderRoute {
     const delayMs = Math.min(recheckIntervalMs(home.zk), skippedMs, restMs)
     const beganMs = clock.monotonicMs()
     const waker = await waiting?.wait(delayMs, signal)
-    // Never create the directory of claims by an old look: it may exist by now, or the ACL of the jobs may have changed.
-    this.#outlook &&= { ...this.#outlook, hasClaimsDirectory: true }
+    this.#outlookAge = 'from before a wait'
     // A timer may fire a little early.
     if (waker === null ? delayMs >= REST_MS : clock.monotonicMs() - beganMs >= REST_MS) slots.rest?.()
     return { finding: waker === 'member' ? 'free' : 'again' }
@@ -60,7 +61,7 @@ export class LeaderRoute {
   async claim(slots: WorkerSlots, waiting: WaitingCall | null, signal: AbortSignal): Promise<Step> {
     const { extension, claimsDirectory } = this.#queue
     const known = this.#outlook
-    if (known?.hasClaimsDirectory === false) await claimsDirectory.prepare(signal, known.isOpen)
+    if (known?.hasClaimsDirectory === false) await claimsDirectory.prepare(signal, this.#knowledgeOf(known))
     const terms = this.#termsOfClaim(slots, known)
     this.#lookedCount = terms.count
     let outlook: Outlook | null = null
@@ -88,6 +89,11 @@ export class LeaderRoute {
     }
   }
 
+  #knowledgeOf({ isOpen }: Outlook): Knowledge {
+    if (this.#outlookAge === 'from before a wait') return 'was missing'
+    return isOpen === true ? 'is missing, and the jobs are open' : 'is missing'
+  }
+
   /** Reserves room for the risky jobs that the last look has shown, and accepts only those. */
   #termsOfClaim(slots: WorkerSlots, known: Outlook | null): queues.WorkerTerms {
     const { isolation } = slots
@@ -99,6 +105,7 @@ export class LeaderRoute {
 
   #note(outlook: Outlook | null, { isolation }: WorkerSlots): Finding {
     this.#outlook = outlook
+    this.#outlookAge = 'fresh'
     if (outlook === null) return 'again'
     const { jobs, deferred, size, hasInvalidLimits } = outlook
     this.#queue.terms.backlogSize = size

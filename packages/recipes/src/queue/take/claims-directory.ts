@@ -11,6 +11,9 @@ import type { QueueHome } from '../queue-home.ts'
 /** What a worker needs in the directory of jobs. In that of claims, it also needs `create`. */
 const FINISHING = Perm.read | Perm.delete
 
+/** What a caller knows of the directory. During a wait, another worker may have created it, or the ACL of the jobs may have changed. */
+export type Knowledge = 'was missing' | 'is missing' | 'is missing, and the jobs are open'
+
 export class ClaimsDirectory {
   readonly #home: QueueHome
   readonly #acl: readonly Acl[]
@@ -28,12 +31,9 @@ export class ClaimsDirectory {
     return this.#prepared
   }
 
-  /**
-   * Tries to create the directory. If that fails, the claim that follows reports the cause. `areJobsOpen` saves a request if the directory
-   * of jobs is known to have the open ACL.
-   */
-  prepare(signal: AbortSignal, areJobsOpen = false): Promise<void> {
-    const preparing = this.#createOnce(signal, areJobsOpen).catch(() => signal.throwIfAborted())
+  /** Tries to create the directory. If that fails, the claim that follows reports the cause. */
+  prepare(signal: AbortSignal, knowledge: Knowledge = 'is missing'): Promise<void> {
+    const preparing = this.#createOnce(signal, knowledge).catch(() => signal.throwIfAborted())
     const prepared: Promise<unknown> = Promise.allSettled([preparing]).then(() => {
       if (this.#prepared === prepared) this.#prepared = null
     })
@@ -60,12 +60,15 @@ export class ClaimsDirectory {
   }
 
   /** A client's concurrent calls share one creation. */
-  async #createOnce(signal: AbortSignal, areJobsOpen: boolean): Promise<void> {
-    const { creations } = this.#home.shared
-    const start = (key: string): Promise<unknown> => {
+  async #createOnce(signal: AbortSignal, knowledge: Knowledge): Promise<void> {
+    const { zk, paths, shared } = this.#home
+    const { creations } = shared
+    const createIfMissing = async (): Promise<void> => {
+      if (knowledge === 'was missing' && (await retryAcrossSessions(zk, signal, () => zk.exists(paths.claims))) !== null) return
       this.#isUnused = true
-      return this.create(signal, areJobsOpen).finally(() => creations.delete(key))
+      await this.create(signal, knowledge === 'is missing, and the jobs are open')
     }
+    const start = (key: string): Promise<unknown> => createIfMissing().finally(() => creations.delete(key))
     await unlessAborted(signal, creations.getOrInsertComputed(JSON.stringify(this.#acl), start))
   }
 
