@@ -2,6 +2,8 @@
 // console read by it. It is in this package because both client and server need it.
 
 export * from './queue.ts'
+export * from './queue-reply.ts'
+export * from './queue-settings.ts'
 export * from './schedule.ts'
 export * from './sequence.ts'
 export * from './wait-queue.ts'

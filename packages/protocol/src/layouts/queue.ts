@@ -7,6 +7,9 @@
 //
 // A deduplication key is part of the name, too: `_c_<uuid>-key=<key>=entry-...`. So it lasts exactly as long as the job is in the
 // queue, whichever library renames or deletes the job.
+//
+// A job of a group, or one whose caller waits for its reply, has `job-` in place of `entry-`: `_c_<uuid>-reply=group=<group>=job-...`.
+// Release 0.11.0 takes such a node for no job, and so cannot break the group's order or lose the reply.
 
 import { parseSequence, SEQUENCE_DIGITS, SEQUENCE_MAX } from './sequence.ts'
 
@@ -16,6 +19,10 @@ export const CLAIMS_DIRECTORY = 'taken'
 /** The wait queue in which idle workers take turns. Its nodes are those of a lock. */
 export const WAITING_DIRECTORY = 'waiting'
 export const RECEIPTS_DIRECTORY = 'receipts'
+/** Has an ephemeral node for each group with a claim. Its name is the `groupPrefix`. */
+export const GROUPS_DIRECTORY = 'groups'
+/** Has an ephemeral node for each call that waits. Its name is the job's id. */
+export const REPLIES_DIRECTORY = 'replies'
 /** The queue of the failed jobs. */
 export const DEAD_LETTER_DIRECTORY = 'failed'
 /**
@@ -50,6 +57,10 @@ export interface JobName {
   readonly lastingId: string
   /** The time in the job's id, at which it was first due. 0 if the id is no UUID of version 7. */
   readonly idTimeMs: number
+  /** The `groupPrefix` of its group, or null. A failed job belongs to no group while it is in the queue `failed`. */
+  readonly group: string | null
+  /** Whether a caller may wait for its reply. */
+  readonly isCall: boolean
 }
 
 /** The parts of a name by which jobs are ordered. */
@@ -57,7 +68,7 @@ export type JobPlace = Pick<JobName, 'name' | 'rank' | 'sequence' | 'retryAtMs' 
 
 /**
  * A node with a longer name is no job. That bounds the work and the reply of each request about a queue. The recipes' longest names, those
- * of failed jobs with long keys, have about 1,200 characters.
+ * of failed jobs with long keys and groups, have about 1,700 characters.
  */
 export const JOB_NAME_LENGTH_MAX = 2048
 
@@ -71,9 +82,39 @@ export function entryPrefix(rank: number): string {
   return `entry-${String(rank).padStart(RANK_DIGITS, '0')}-`
 }
 
-/** The text before `entryPrefix` in the name of a job with this key. Different keys give different texts. */
+/** The parts of a new job's name. `key` is a `keyPrefix`, and `group` a `groupPrefix`. A call has no key. */
+export interface NewJobName extends Pick<JobName, 'rank' | 'group' | 'isCall'> {
+  readonly id: string
+  readonly key: string | null
+}
+
+/** A new job's name before its number. The group comes last, so that none can look like a key. */
+export function jobPrefix({ id, key, isCall, group, rank }: NewJobName): string {
+  const options = `${isCall ? REPLY : ''}${group ?? ''}`
+  const place = entryPrefix(rank)
+  return `_c_${id}-${key ?? ''}${options === '' ? place : options + place.replace(PLAIN_KIND, OTHER_KIND)}`
+}
+
+/** The text in the name of a job with this key. Different keys give different texts. */
 export function keyPrefix(key: string): string {
-  return `key=${key.replace(/[^\w.:@-]/g, (unit) => `%${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)}=`
+  return `key=${escaped(key)}=`
+}
+
+/** Like `keyPrefix`, for a group. */
+export function groupPrefix(group: string): string {
+  return `${GROUP}${escaped(group)}=`
+}
+
+/** The group as its producer has named it. A failed job gives the group that it had. */
+export function groupOf(job: JobName): string | null {
+  const { group } = parseJobName(nameBeforeFailure(job) ?? '') ?? job
+  const unescaped = (_: string, code: string): string => String.fromCharCode(Number.parseInt(code, 16))
+  return group === null ? null : group.slice(GROUP.length, -1).replace(/%([\da-f]{4})/g, unescaped)
+}
+
+/** Whether release 0.11.0 knows such a job. */
+export function isPlainJob({ group, isCall }: Pick<JobName, 'group' | 'isCall'>): boolean {
+  return group === null && !isCall
 }
 
 /** The `keyPrefix` in a name, or null. */
@@ -83,7 +124,7 @@ export function keyPrefixOf(name: string): string | null {
 
 /** The `firstName` that a job of a dead-letter queue had in its own queue. Null if it was put there directly. */
 export function nameBeforeFailure({ firstName }: JobName): string | null {
-  return /^(.*entry-\d+--?\d+)-entry-0{15}--?\d+$/.exec(firstName)?.[1] ?? null
+  return /^(.*(?:entry|=job)-\d+--?\d+)-entry-0{15}--?\d+$/.exec(firstName)?.[1] ?? null
 }
 
 /**
@@ -114,7 +155,7 @@ export function isJobId(text: string): boolean {
 
 /** A job's `firstName` with another rank. The ranks of kazoo's jobs stay. */
 export function withRank(firstName: string, rank: number): string {
-  return firstName.replace(/entry-\d{15}-(?=-?\d+$)/, entryPrefix(rank))
+  return firstName.replace(/(?<=entry-|=job-)\d{15}(?=--?\d+$)/, String(rank).padStart(RANK_DIGITS, '0'))
 }
 
 /** The data of a claim: its unique mark, and the worker's name after a space. A claim without a mark stays empty. */
@@ -130,7 +171,12 @@ export function parseClaimText(text: string): { readonly mark: string; readonly 
 
 /** Three-digit ranks come from kazoo's LockingQueue, which uses the same directories. */
 const KAZOO_RANK_DIGITS = 3
-const KIND = 'entry-'
+const PLAIN_KIND = 'entry-'
+const OTHER_KIND = 'job-'
+const GROUP = 'group='
+const REPLY = 'reply='
+/** The length of `_c_<uuid>-`. */
+const ID_PREFIX_LENGTH = 40
 const RETRY = /^retry-(\d{1,15})-(\d{1,16})-/
 
 /** The smallest real due time. Smaller values only make the name unique for a job that was requeued without a delay. */
@@ -145,10 +191,23 @@ export function retryName(entry: Pick<JobName, 'firstName' | 'attempts' | 'retry
   return `retry-${attempts}-${Math.max(Math.ceil(atMs), leastMs)}-${entry.firstName}`
 }
 
-/** The name that a failed job gets back in its own queue. Null if it has not failed. */
-export function requeuedName(failed: JobName): string | null {
+/** How a job is created again. A sequential node's name gets its number from the servers. */
+export interface Recreation {
+  readonly name: string
+  readonly mode: 'persistent' | 'persistent-sequential'
+}
+
+/**
+ * The node that a failed job gets back in its own queue. Null if it has not failed. A job of a group gets a new number, because later jobs
+ * of the group may have run.
+ */
+export function requeuedNode(failed: JobName): Recreation | null {
   const firstName = nameBeforeFailure(failed)
-  return firstName === null ? null : retryName({ firstName, attempts: 0, retryAtMs: 0 }, 0, 0)
+  if (firstName === null) return null
+  const name = retryName({ firstName, attempts: 0, retryAtMs: 0 }, 0, 0)
+  const group = parseJobName(firstName)?.group ?? null
+  if (group === null) return { name, mode: 'persistent' }
+  return { name: name.replace(/(?<==job-\d{15}-)-?\d+$/, ''), mode: 'persistent-sequential' }
 }
 
 /** The `retryName` of a job that its handler has given back until `atMs`. */
@@ -172,24 +231,32 @@ export function isDelayedRetry(job: Pick<JobName, 'name' | 'attempts' | 'retryAt
 /** Returns null if `name` is not a job's name. */
 export function parseJobName(name: string): JobName | null {
   if (name.length > JOB_NAME_LENGTH_MAX) return null
-  const kindAt = name.lastIndexOf(KIND)
-  const rankAt = kindAt + KIND.length
+  const plainAt = name.lastIndexOf(PLAIN_KIND)
+  const otherAt = name.indexOf(`=${OTHER_KIND}`, plainAt) < 0 ? -1 : name.lastIndexOf(`=${OTHER_KIND}`)
+  const rankAt = otherAt < 0 ? plainAt + PLAIN_KIND.length : otherAt + 1 + OTHER_KIND.length
+  if (plainAt < 0 && otherAt < 0) return null
   const rankDigits = name[rankAt + KAZOO_RANK_DIGITS] === '-' ? KAZOO_RANK_DIGITS : RANK_DIGITS
   const rank = numberAt(name, rankAt, rankDigits, 10)
-  if (kindAt < 0 || Number.isNaN(rank) || name[rankAt + rankDigits] !== '-') return null
+  if (Number.isNaN(rank) || name[rankAt + rankDigits] !== '-') return null
   const sequence = sequenceAt(name, rankAt + rankDigits + 1)
   if (sequence === null) return null
   const retry = name.startsWith('retry-') ? RETRY.exec(name) : null
+  const firstName = retry === null ? name : name.slice(retry[0].length)
+  const group = otherAt < 0 ? null : groupBefore(name, otherAt)
+  const isCall = otherAt >= 0 && firstName.startsWith(REPLY, ID_PREFIX_LENGTH)
+  if (otherAt >= 0 && (rankDigits !== RANK_DIGITS || isPlainJob({ group, isCall }))) return null
   const lastingId = lastingIdOf(name)
   return {
     name,
     rank,
     sequence,
-    firstName: retry === null ? name : name.slice(retry[0].length),
+    firstName,
     attempts: Number(retry?.[1] ?? 0),
     retryAtMs: Number(retry?.[2] ?? 0),
     lastingId,
     idTimeMs: timeOfId(lastingId),
+    group,
+    isCall,
   }
 }
 
@@ -213,19 +280,6 @@ export function firstDueMs(entry: JobName, ctimeMs: number, isRankTime: boolean)
   return entry.idTimeMs === 0 ? byEntry : Math.min(entry.idTimeMs, byEntry)
 }
 
-/** The duration in the data of `TIMED_PAUSE_NODE`. 0 if it is invalid. */
-export function parsePauseDuration(text: string): number {
-  return /^\s*\d{1,11}\s*$/.test(text) && Number(text) <= WINDOW_MS_MAX ? Number(text) : 0
-}
-
-/**
- * How much longer a timed pause lasts. Members' clocks differ a little, so its ctime may lie ahead. If it does by more than the duration,
- * the clock was set back, and the pause counts as over.
- */
-export function pauseRestMs(durationMs: number, ctimeMs: number, nowMs: number): number {
-  return Math.abs(nowMs - ctimeMs) < durationMs ? Math.min(durationMs, ctimeMs + durationMs - nowMs) : 0
-}
-
 /** The order of the jobs' places in their queue. Id and name break ties once the directory's sequence counter is exhausted. */
 export function compareJobs(left: JobPlace, right: JobPlace): number {
   // Unsigned, so that numbers after the counter's overflow come last. Sorted lists need a total order, which a circular one is not.
@@ -233,68 +287,24 @@ export function compareJobs(left: JobPlace, right: JobPlace): number {
   return byNumbers || compareText(withoutRetry(left.name), withoutRetry(right.name)) || compareText(left.name, right.name)
 }
 
+/** The order of the jobs of one group: that of their puts, whatever their ranks. */
+export function compareInGroup(left: JobPlace, right: JobPlace): number {
+  return (left.sequence >>> 0) - (right.sequence >>> 0) || left.idTimeMs - right.idTimeMs || compareJobs(left, right)
+}
+
 /** The order of the times from which jobs may be taken. */
 export function compareDueTimes(left: JobPlace, right: JobPlace, isRankTime: boolean): number {
   return dueMs(left, isRankTime) - dueMs(right, isRankTime) || compareJobs(left, right)
 }
 
-/** The limits of a queue, for all its workers together. Null means no limit. */
-export interface QueueLimits {
-  readonly runningMax: number | null
-  readonly rate: { readonly count: number; readonly windowMs: number } | null
+function escaped(text: string): string {
+  return text.replace(/[^\w.:@-]/g, (unit) => `%${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }
 
-export const NO_LIMITS: QueueLimits = Object.freeze({ runningMax: null, rate: null })
-/** The largest `runningMax`, and the largest `count` of a rate. */
-export const LIMIT_MAX = 1_000_000_000
-/** The longest window of a rate, and the longest timed pause: 366 days. */
-export const WINDOW_MS_MAX = 31_622_400_000
-
-/** A longer text is invalid. Servers and the console read only the first 4 KiB of the node. */
-const LIMITS_LENGTH_MAX = 1024
-
-/** The data of `LIMITS_NODE`, such as `{"runningMax":5,"rate":{"count":100,"windowMs":60000}}`. Null if the node must not exist. */
-export function limitsText({ runningMax, rate }: QueueLimits): string | null {
-  if (runningMax === null && rate === null) return null
-  return JSON.stringify({ runningMax, rate: rate && { count: rate.count, windowMs: rate.windowMs } })
-}
-
-/** Returns null if the text is invalid. A queue then hands out nothing, because nobody knows which limits were meant. */
-export function parseLimits(text: string): QueueLimits | null {
-  const { runningMax, rate } = parseEachLimit(text)
-  return runningMax === undefined || rate === undefined ? null : { runningMax, rate }
-}
-
-/** Leaves out each limit that is invalid. After an unknown key, which may be the mistyped name of either, it leaves out both. */
-export function parseEachLimit(text: string): Partial<QueueLimits> {
-  const stored = parseJson(text.length > LIMITS_LENGTH_MAX ? '' : text.trim())
-  if (!hasOnlyKeys(stored, 'runningMax', 'rate')) return {}
-  const { runningMax = null, rate = null } = stored
-  return {
-    ...((runningMax === null || isUpTo(runningMax, LIMIT_MAX)) && { runningMax }),
-    ...((rate === null || isRate(rate)) && { rate }),
-  }
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return null
-  }
-}
-
-function isRate(value: unknown): value is NonNullable<QueueLimits['rate']> {
-  return hasOnlyKeys(value, 'count', 'windowMs') && isUpTo(value.count, LIMIT_MAX) && isUpTo(value.windowMs, WINDOW_MS_MAX)
-}
-
-function hasOnlyKeys<Key extends string>(value: unknown, ...keys: Key[]): value is Partial<Record<Key, unknown>> {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return false
-  return Object.keys(value).every((key) => keys.includes(key as Key))
-}
-
-function isUpTo(value: unknown, max: number): value is number {
-  return typeof value === 'number' && Number.isInteger(value) && value >= 1 && value <= max
+/** The `groupPrefix` whose last character is at `end`, or null. */
+function groupBefore(name: string, end: number): string | null {
+  const start = name.lastIndexOf('=', end - 1) + 1 - GROUP.length
+  return start >= 0 && name.startsWith(GROUP, start) ? name.slice(start, end + 1) : null
 }
 
 /** The number with which a name ends from `start` on. */

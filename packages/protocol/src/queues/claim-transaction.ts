@@ -14,21 +14,33 @@ export const QUOTA_SHARES = 16
 /** The free nodes under a count quota that a transaction with several claims leaves for draining the queue. */
 export const QUOTA_NODES_SPARED = 8
 
-/** `claim` creates the ephemeral node with the worker's ACL and mark. `create` makes an empty node with the open ACL. */
+/**
+ * `claim` creates an ephemeral node with the worker's ACL and mark, and `group` one without the mark. `create` makes an empty node with the
+ * open ACL.
+ */
 export interface ClaimOperation {
-  readonly type: 'claim' | 'create' | 'delete' | 'check'
+  readonly type: 'claim' | 'group' | 'create' | 'delete' | 'check'
   readonly path: string
 }
 
+/** The nodes of one job. `group` is null if it has none. */
+export interface ClaimedPaths {
+  readonly job: string
+  readonly claim: string
+  readonly group: string | null
+}
+
 /**
- * The operations that claim one job. They fail if the job is gone or claimed. With `isCounted`, a child of the job comes and goes, which
- * counts the attempt in the job's `cversion`.
+ * The operations that claim one job. They fail if the job is gone, or if it or another job of its group is claimed, whatever the chooser
+ * has believed. With `isCounted`, a child of the job comes and goes, which counts the attempt in the job's `cversion`.
  */
-export function claimOperationsOf(jobPath: string, claimPath: string, isCounted: boolean): ClaimOperation[] {
-  const claim: ClaimOperation = { type: 'claim', path: claimPath }
-  if (!isCounted) return [claim, { type: 'check', path: jobPath }]
-  const child = `${jobPath}/${ATTEMPT_NODE}`
-  return [claim, { type: 'create', path: child }, { type: 'delete', path: child }]
+export function claimOperationsOf({ job, claim, group }: ClaimedPaths, isCounted: boolean): ClaimOperation[] {
+  const operations: ClaimOperation[] = [{ type: 'claim', path: claim }]
+  if (group !== null) operations.push({ type: 'group', path: group })
+  const child = `${job}/${ATTEMPT_NODE}`
+  if (isCounted) operations.push({ type: 'create', path: child }, { type: 'delete', path: child })
+  else operations.push({ type: 'check', path: job })
+  return operations
 }
 
 /** About how many bytes `claimOperationsOf` adds to a transaction, given the length of the job's full path and of the claim's data. */

@@ -1,14 +1,16 @@
 // Chooses the jobs that a worker gets next. The leader calls it for a claim, a member for a look, and a client where servers cannot.
 //
 // Jobs go by priority. Within a priority they keep their places, except for delayed retries, which join the queue anew when they are
-// due. In a delay queue, they go by time alone.
+// due. In a delay queue, they go by time alone. Of a group, only the first job can be chosen.
 //
 // A worker's terms make two exceptions. A job that the worker could not move waits as if it were at the queue's end. And a job that may
 // crash the worker is handed out only as the terms allow.
 
-import { compareDueTimes, compareJobs, type JobName, pauseRestMs, type QueueLimits } from '../layouts/queue.ts'
-import { compareRetries, type JobIndex } from './job-index.ts'
+import { compareDueTimes, type JobName } from '../layouts/queue.ts'
+import { pauseRestMs, type QueueLimits } from '../layouts/queue-settings.ts'
+import type { JobIndex } from './job-index.ts'
 import type { JobRow } from './job-rows.ts'
+import { compareRetries, compareTurns } from './list-rules.ts'
 import { type ClaimRecord, claimsInWindow } from './rate-log.ts'
 import { DueSearch } from './row-list.ts'
 import { merged } from './sorting.ts'
@@ -28,6 +30,8 @@ export interface WorkerTerms {
   readonly demoted: readonly string[]
   /** Ignored. Servers of 0.11.0 refuse terms without it, and workers of 0.11.0 also send a list. */
   readonly yielding: null
+  /** Whether the worker knows groups and calls. Workers of 0.11.0 do not say. */
+  readonly knowsGroups?: boolean
   /** 0 if no job is a risk. */
   readonly attemptsMax: number
   /** Jobs with these risks are left out. */
@@ -63,6 +67,8 @@ export interface KnownQueue {
   readonly newer?: { readonly names: { has(name: string): boolean }; readonly index: JobIndex }
   /** How many attempts under the job's present name had no result. */
   interruptionsOf(job: Pick<JobName, 'name'>): number
+  /** Whether the node of the job's group exists. It outlasts a claim that somebody has deleted, until the worker notices. */
+  isGroupTaken?(job: Pick<JobName, 'name'>): boolean
   /** The most due jobs to look at. Jobs that are not due do not count, and neither do blocks of deferred last attempts. */
   readonly scanMax: number
 }
@@ -102,6 +108,7 @@ export function chooseJobs(queue: KnownQueue, room: Pick<Room, 'count'>, terms: 
   const deferred = new Set<number>()
   const accepted = terms.accepted && [...terms.accepted]
   const search = new DueSearch(terms.nowMs)
+  search.wantsOnlyPlain = terms.knowsGroups !== true
   for (const job of count > 0 ? offeredJobs(queue, terms, search) : []) {
     if (job.attempts === search.leftOutAttempts) continue
     const risk = terms.attemptsMax === 0 ? 0 : riskOf(job, queue.interruptionsOf(job), terms.attemptsMax)
@@ -129,6 +136,7 @@ function* offeredJobs(queue: KnownQueue, terms: WorkerTerms, search: DueSearch):
     if (scanCount > queue.scanMax) break
     // The sets are nearly always empty, and hashing a name is expensive.
     if (skipped.size > 0 && skipped.has(job.name)) continue
+    if (job.groupHash !== 0 && queue.isGroupTaken?.(job)) continue
     if (demoted.size > 0 && demoted.has(job.name)) demotedJobs.push(job)
     else yield job
   }
@@ -145,10 +153,12 @@ export function dueJobs(
     const applied = index[list].due(search)
     if (newer === undefined) return applied
     const unchanged = applied.filter(({ name }) => !newer.names.has(name))
-    return merged(unchanged, newer.index[list].due(search), (left, right) => compare(left, right) < 0)
+    // The newer index lacks the other jobs of a group, so it cannot tell which is the first.
+    const changed = newer.index[list].due(search).filter(({ groupHash }) => groupHash === 0)
+    return merged(unchanged, changed, (left, right) => compare(left, right) < 0)
   }
   if (isRankTime) return dueIn('byTime', (left, right) => compareDueTimes(left, right, true))
-  return merged(dueIn('inPlace', compareJobs), dueIn('retries', compareRetries), precedesRetry)
+  return merged(dueIn('inPlace', compareTurns), dueIn('retries', compareRetries), precedesRetry)
 }
 
 function precedesRetry(job: JobRow, retry: JobRow): boolean {

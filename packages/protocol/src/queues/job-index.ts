@@ -3,22 +3,25 @@
 //
 // The index keeps no names. It knows a job by the number of its *node*, and asks its owner for the name: a server reads it from its tree,
 // and a client from a listing (`job-listing.ts`).
+//
+// Only the first job of a group, its *head*, is in the lists of a choice. The others are held back, so a choice never has to pass them.
 
 import { assert } from '../basics/assert.ts'
 import {
-  compareDueTimes,
-  compareJobs,
-  dueMs,
+  compareInGroup,
   isDelayed,
   isDelayedRetry,
+  isPlainJob,
   type JobName,
+  type JobPlace,
   keyPrefixOf,
   lastingIdOf,
   parseJobName,
   timeOfId,
 } from '../layouts/queue.ts'
 import { type JobRow, JobRows, RowState } from './job-rows.ts'
-import { type ListRules, RowList } from './row-list.ts'
+import { RULES } from './list-rules.ts'
+import { RowList } from './row-list.ts'
 import { NAME_COST, Pace } from './sorting.ts'
 
 /** A child of the directory of jobs. */
@@ -30,42 +33,8 @@ export interface JobNode {
   readonly ctimeMs: number
 }
 
-const RULES = {
-  free: { holds: (_, state) => state === RowState.free, compare: compareJobs },
-  running: { holds: (_, state) => state === RowState.claimed, compare: compareJobs },
-  inPlace: {
-    holds: (job, state) => state === RowState.free && !job.isDelayedRetry,
-    compare: compareJobs,
-    dueMsOf: (job) => job.retryAtMs,
-  },
-  retries: {
-    holds: (job, state) => state === RowState.free && job.isDelayedRetry,
-    compare: compareRetries,
-    sortKeys: [(job) => job.retryAtMs, (job) => job.rank],
-    dueMsOf: (job) => job.retryAtMs,
-  },
-  byTime: {
-    holds: (_, state) => state === RowState.free,
-    compare: (left, right) => compareDueTimes(left, right, true),
-    sortKeys: [(job) => dueMs(job, true)],
-    dueMsOf: (job) => dueMs(job, true),
-  },
-  byRetryTime: {
-    holds: (job, state) => state === RowState.free && job.retryAtMs > 0,
-    compare: (left, right) => compareDueTimes(left, right, false),
-    sortKeys: [(job) => job.retryAtMs],
-  },
-  byId: {
-    holds: () => true,
-    compare: (left, right) => left.idTimeMs - right.idTimeMs || left.idHash - right.idHash || compareJobs(left, right),
-    sortKeys: [(job) => job.idTimeMs],
-  },
-  byKey: {
-    holds: (job) => job.keyHash !== 0,
-    compare: (left, right) => left.keyHash - right.keyHash || compareJobs(left, right),
-    sortKeys: [(job) => job.keyHash],
-  },
-} satisfies Record<string, ListRules>
+/** The distance between the turns of groups. A million of them fit between two sequence numbers. */
+const TURN_STEP = 2 ** -20
 
 export class JobIndex {
   /** The jobs without and with a claim, by their places. */
@@ -74,34 +43,49 @@ export class JobIndex {
   /** The two lists of a choice: the free jobs that keep their places, and the delayed retries by priority and due time. */
   readonly inPlace: RowList
   readonly retries: RowList
-  /** The free jobs by their due times in a delay queue. All types of queue at a path share an index. */
+  /** The list of a choice in a delay queue, by due time. All types of queue at a path share an index. */
   readonly byTime: RowList
+  /** The free jobs that wait for their groups, in the order of `byTime`. */
+  readonly heldBack: RowList
   /** The free jobs that were delayed or put back, by the time in their names. */
   readonly byRetryTime: RowList
   /** All jobs. Those with the same id are neighbours. An id begins with its time, so this also tells the oldest job. */
   readonly byId: RowList
   private readonly byKey: RowList
+  private readonly byGroup: RowList
   private readonly lists: readonly RowList[]
   private readonly rows: JobRows
   private readonly hashSeed: number
+  private readonly nowMs: () => number
   /** While `load` reads and sorts, no list may change, and no row may move. */
   private isLoading = false
   /** The rows that have changed meanwhile, with their names: a deleted job has no node, but is still compared with others. */
   private readonly unsettled = new Map<number, string>()
 
-  /** A server passes a secret seed, so that no client can make the hashes of many keys equal. */
-  constructor(nameOf: (node: number) => string, hashSeed = 0) {
+  /**
+   * A server passes a secret seed, so that no client can make the hashes of many keys equal. The clock only orders the turns of groups
+   * among delayed retries, so an owner that chooses no jobs needs none.
+   */
+  constructor(nameOf: (node: number) => string, hashSeed = 0, nowMs: () => number = () => 0) {
     this.hashSeed = hashSeed
+    this.nowMs = nowMs
     this.rows = new JobRows((job) => this.unsettled.get(job.row) ?? nameOf(job.node))
     this.free = new RowList(this.rows, RULES.free)
     this.running = new RowList(this.rows, RULES.running)
     this.inPlace = new RowList(this.rows, RULES.inPlace)
     this.retries = new RowList(this.rows, RULES.retries)
     this.byTime = new RowList(this.rows, RULES.byTime)
+    this.heldBack = new RowList(this.rows, RULES.heldBack)
     this.byRetryTime = new RowList(this.rows, RULES.byRetryTime)
     this.byId = new RowList(this.rows, RULES.byId)
     this.byKey = new RowList(this.rows, RULES.byKey)
-    this.lists = [this.free, this.running, this.inPlace, this.retries, this.byTime, this.byRetryTime, this.byId, this.byKey]
+    this.byGroup = new RowList(this.rows, RULES.byGroup)
+    const ofChoice = [this.inPlace, this.retries, this.byTime]
+    this.lists = [this.free, this.running, ...ofChoice, this.heldBack, this.byRetryTime, this.byId, this.byKey, this.byGroup]
+  }
+
+  get hasGroups(): boolean {
+    return this.byGroup.size > 0
   }
 
   get size(): number {
@@ -136,6 +120,16 @@ export class JobIndex {
     for (const job of this.byKey.before((other) => other.keyHash > hash)) {
       if (job.keyHash !== hash) return
       if (keyPrefixOf(job.name) === key) yield job
+    }
+  }
+
+  /** The jobs of a group in their order: all, or those behind `after`. `group` is a `groupPrefix`. */
+  *withGroup(group: string, after: JobPlace | null = null): Generator<JobRow, undefined> {
+    const hash = this.groupHashOf(group)
+    const distanceOf = (job: JobRow): number => job.groupHash - hash || (after === null ? 1 : compareInGroup(job, after))
+    for (const job of this.byGroup.from((other) => distanceOf(other) > 0)) {
+      if (job.groupHash !== hash) return
+      yield job
     }
   }
 
@@ -181,7 +175,9 @@ export class JobIndex {
     const rows = yield* this.loadedRows(pace)
     // Each list goes by the jobs' places in the end, so they are sorted only once.
     yield* this.free.sort(rows, [(job) => job.sequence, (job) => job.rank], pace)
-    for (const list of this.lists) yield* list.fill(rows, RowState.free, pace)
+    yield* this.byGroup.fill(rows, pace)
+    yield* this.holdBackLoaded(pace)
+    for (const list of this.lists) if (list !== this.byGroup) yield* list.fill(rows, pace)
     this.isLoading = false
     for (const row of this.unsettled.keys()) {
       this.settle(this.rows.at(row))
@@ -199,6 +195,15 @@ export class JobIndex {
     return rows.subarray(0, count)
   }
 
+  private *holdBackLoaded(pace: Pace): Generator<undefined, void> {
+    let groupHash = 0
+    for (const job of this.byGroup.from()) {
+      if (job.groupHash === groupHash) job.listedAs = RowState.heldBack
+      groupHash = job.groupHash
+      if (pace.spend(1)) yield
+    }
+  }
+
   /** Gives a new job a row. */
   private read({ node, name, ctimeMs }: JobNode): JobRow | undefined {
     const job = this.rows.ofNode(node) === undefined ? parseJobName(name) : null
@@ -214,6 +219,8 @@ export class JobIndex {
       joinedMs: joinedMsOf(job, ctimeMs),
       idHash: this.hashOf(job.lastingId),
       keyHash: key === null ? 0 : this.hashOf(key),
+      groupHash: job.group === null ? 0 : this.groupHashOf(job.group),
+      isPlain: isPlainJob(job),
     })
   }
 
@@ -227,7 +234,40 @@ export class JobIndex {
 
   /** Moves a job into the lists of its state. */
   private settle(job: JobRow): void {
-    const { listedAs, state } = job
+    if (job.groupHash === 0) this.listAs(job, job.state)
+    else this.settleInGroup(job)
+    this.unsettled.delete(job.row)
+    if (job.state === RowState.absent) this.removeRow(job.row)
+  }
+
+  private settleInGroup(job: JobRow): void {
+    const head = this.headOf(job.groupHash)
+    const isBehind = head !== undefined && head.row !== job.row && compareInGroup(head, job) < 0
+    this.listAs(job, isBehind && job.state === RowState.free ? RowState.heldBack : job.state)
+    if (isBehind || head === undefined) return
+    const isAbsent = job.state === RowState.absent
+    if (head.row === job.row && isAbsent) this.passTurn(job.groupHash)
+    // A retry deletes the head, and then creates it again, ahead of the job that has just got the turn.
+    if (head.row !== job.row && !isAbsent && head.listedAs === RowState.free) this.listAs(head, RowState.heldBack)
+  }
+
+  /** The group's new head joins the end of its rank, so that groups take turns. */
+  private passTurn(groupHash: number): void {
+    const head = this.headOf(groupHash)
+    if (head?.listedAs !== RowState.heldBack) return
+    const last = this.inPlace.before((other) => other.rank > head.rank).next().value
+    if (last?.rank === head.rank) head.turn = Math.max(head.turn, last.turn + TURN_STEP)
+    head.joinedMs = Math.max(head.joinedMs, this.nowMs())
+    this.listAs(head, RowState.free)
+  }
+
+  private headOf(groupHash: number): JobRow | undefined {
+    const first = this.byGroup.first((other) => other.groupHash >= groupHash)
+    return first?.groupHash === groupHash ? first : undefined
+  }
+
+  private listAs(job: JobRow, state: RowState): void {
+    const { listedAs } = job
     for (const list of this.lists) {
       const wasHeld = listedAs !== RowState.absent && list.holds(job, listedAs)
       const isHeld = state !== RowState.absent && list.holds(job, state)
@@ -235,8 +275,6 @@ export class JobIndex {
       if (isHeld && !wasHeld) list.add(job)
     }
     job.listedAs = state
-    this.unsettled.delete(job.row)
-    if (state === RowState.absent) this.removeRow(job.row)
   }
 
   /** The last row takes the place of one that is in no list. */
@@ -252,20 +290,23 @@ export class JobIndex {
     this.rows.remove(row)
   }
 
+  /**
+   * Groups with equal hashes count as one, which saves comparing their names. With 52 bits, that happens among a million groups once in
+   * 9,000 queues, and then only keeps two groups from running in parallel.
+   */
+  private groupHashOf(group: string): number {
+    return (this.hashOf(group) >>> 0) * 2 ** 20 + (this.hashOf(group, 0xc2b2_ae35) >>> 12)
+  }
+
   /** Never 0. */
-  private hashOf(text: string): number {
+  private hashOf(text: string, factor = 0x85eb_ca6b): number {
     let hash = this.hashSeed
     for (let at = 0; at < text.length; at++) {
-      hash = Math.imul(hash ^ text.charCodeAt(at), 0x85eb_ca6b)
+      hash = Math.imul(hash ^ text.charCodeAt(at), factor)
       hash ^= hash >>> 15
     }
     return hash || 1
   }
-}
-
-/** The order of delayed retries. */
-export function compareRetries(left: JobRow, right: JobRow): number {
-  return left.rank - right.rank || compareDueTimes(left, right, false)
 }
 
 /**

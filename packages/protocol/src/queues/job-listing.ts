@@ -14,8 +14,8 @@ export class JobListing {
   /** A claim's job need not exist. */
   private readonly claims = new Set<string>()
 
-  constructor(hashSeed = 0) {
-    this.index = new JobIndex((node) => this.names[node] as string, hashSeed)
+  constructor(hashSeed = 0, nowMs?: () => number) {
+    this.index = new JobIndex((node) => this.names[node] as string, hashSeed, nowMs)
   }
 
   /** The number of jobs. */

@@ -2,7 +2,7 @@
 
 import { compareDueTimes, compareJobs, dueMs, isDelayed, parseJobName } from '../layouts/queue.ts'
 import type { JobIndex } from './job-index.ts'
-import type { JobRow } from './job-rows.ts'
+import { type JobRow, RowState } from './job-rows.ts'
 import { DueSearch } from './row-list.ts'
 import { merged } from './sorting.ts'
 
@@ -17,11 +17,11 @@ interface Clocked {
 export interface JobQueries {
   size: { readonly query: object; readonly answer: number }
   /**
-   * For each id or `keyPrefix`, the names of its first `COPIES_MAX` jobs. `last key` gives only the last one. No name comes twice, so
-   * that an answer is never longer than a listing.
+   * For each id or `keyPrefix`, the names of its first `COPIES_MAX` jobs. `last key` gives only the last one, and `head` the
+   * first job of each `groupPrefix`. No name comes twice, so that an answer is never longer than a listing.
    */
   find: {
-    readonly query: { readonly by: 'id' | 'key' | 'last key'; readonly texts: readonly string[] }
+    readonly query: { readonly by: 'id' | 'key' | 'last key' | 'head'; readonly texts: readonly string[] }
     readonly answer: string[][]
   }
   /**
@@ -37,6 +37,8 @@ export interface JobQueries {
       readonly after: string | null
       readonly count: number
       readonly zxid: number | null
+      /** A `groupPrefix`. The page then has only that group's jobs, in its order. Members of 0.11.0 ignore it. */
+      readonly group?: string | undefined
     }
     readonly answer: { readonly names: readonly string[]; readonly next: string | null; readonly zxid: number | null }
   }
@@ -69,9 +71,8 @@ export function answerQuery(index: JobIndex, query: JobQuery, scanMax: number, n
 function find(index: JobIndex, { by, texts }: JobQuery<'find'>): JobQueries['find']['answer'] {
   const givenRows = new Set<number>()
   return texts.map((text) => {
-    const jobs = by === 'id' ? index.withId(text) : by === 'key' ? index.withKey(text) : index.withKeyReversed(text).take(1)
     const names: string[] = []
-    for (const job of jobs.take(COPIES_MAX)) {
+    for (const job of jobsBy(index, by, text).take(COPIES_MAX)) {
       if (!givenRows.has(job.row)) names.push(job.name)
       givenRows.add(job.row)
     }
@@ -79,17 +80,25 @@ function find(index: JobIndex, { by, texts }: JobQuery<'find'>): JobQueries['fin
   })
 }
 
+function jobsBy(index: JobIndex, by: JobQuery<'find'>['by'], text: string): IteratorObject<JobRow, undefined> {
+  if (by === 'id') return index.withId(text)
+  if (by === 'key') return index.withKey(text)
+  return (by === 'head' ? index.withGroup(text) : index.withKeyReversed(text)).take(1)
+}
+
 function count(index: JobIndex, clock: Clocked, scanMax: number): JobQueries['count']['answer'] {
   const { nowMs, isRankTime } = clock
   const isDue = (job: JobRow): boolean => dueMs(job, isRankTime) <= nowMs
   const byTime = isRankTime ? index.byTime : index.byRetryTime
-  const delayed = byTime.countFrom((job) => !isDue(job))
+  const isLater = (job: JobRow): boolean => !isDue(job)
+  const delayed = byTime.countFrom(isLater) + (isRankTime ? index.heldBack.countFrom(isLater) : 0)
   // A name has either a sequence number or a due time, and the two cannot be compared. So name the oldest job of each kind.
   const oldestJobs = [
     firstPlainJob(index, clock, scanMax),
     index.byRetryTime.first(),
     byTime.first((job) => isDelayed({ retryAtMs: dueMs(job, isRankTime) })),
     index.byRetryTime.first(isDelayed),
+    index.heldBack.first(),
   ]
   const eldestJobs = [index.byId.first((job) => job.idTimeMs > 0), index.running.first(), index.byRetryTime.first()]
   const oldest = new Set(oldestJobs.flatMap((job) => (job !== undefined && isDue(job) ? job.name : [])))
@@ -124,14 +133,19 @@ function page(index: JobIndex, query: JobQuery<'page'>, scanMax: number, nameLen
   let nameLength = 0
   for (const job of jobsAfterCursor(index, query)) {
     scanCount += 1
-    if (state !== 'waiting' || dueMs(job, isRankTime) <= nowMs) {
+    if (state === 'all' || state === stateOf(job, query)) {
       names.push(job.name)
       nameLength += job.name.length
-    } else if (isRankTime && job.rank > nowMs) break
+    } else if (isRankTime && job.rank > nowMs && query.group === undefined) break
     const isFull = names.length >= query.count || nameLength >= nameLengthMax || scanCount === scanMax
     if (isFull) return { names, next: job.name, zxid: null }
   }
   return { names, next: null, zxid: null }
+}
+
+function stateOf(job: JobRow, { nowMs, isRankTime }: Clocked): JobState {
+  if (job.state === RowState.claimed) return 'running'
+  return dueMs(job, isRankTime) <= nowMs ? 'waiting' : 'delayed'
 }
 
 /** Waiting jobs are listed by their places, retries too: the order of the choice has no cursor. Delayed ones are among them. */
@@ -140,14 +154,21 @@ function jobsAfterCursor(index: JobIndex, query: JobQuery<'page'>): Iterable<Job
   const after = parseJobName(query.after ?? '')
   const isLater = (job: JobRow): boolean => after === null || compareJobs(job, after) > 0
   const isDueLater = (job: JobRow): boolean => after === null || compareDueTimes(job, after, isRankTime) > 0
+  const isDelayedLater = (job: JobRow): boolean => dueMs(job, isRankTime) > nowMs && isDueLater(job)
+  if (query.group !== undefined) return index.withGroup(query.group, after)
   switch (query.state) {
     case 'waiting':
       return index.free.from(isLater)
     case 'running':
       return index.running.from(isLater)
     case 'delayed':
-      return (isRankTime ? index.byTime : index.byRetryTime).from((job) => dueMs(job, isRankTime) > nowMs && isDueLater(job))
+      if (!isRankTime) return index.byRetryTime.from(isDelayedLater)
+      return merged(index.byTime.from(isDelayedLater), index.heldBack.from(isDelayedLater), isDueEarlier)
     case 'all':
       return merged(index.free.from(isLater), index.running.from(isLater), (left, right) => compareJobs(left, right) < 0)
   }
+}
+
+function isDueEarlier(left: JobRow, right: JobRow): boolean {
+  return compareDueTimes(left, right, true) < 0
 }

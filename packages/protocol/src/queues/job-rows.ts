@@ -7,21 +7,24 @@
 import { assert } from '../basics/assert.ts'
 import type { JobPlace } from '../layouts/queue.ts'
 
-// The offsets in a row: four 64-bit floats, six 32-bit integers, and three bytes.
+// The offsets in a row: six 64-bit floats, six 32-bit integers, and four bytes.
 const RANK = 0
 const RETRY_AT_MS = 8
 const ID_TIME_MS = 16
 const JOINED_MS = 24
-const SEQUENCE = 32
-const ATTEMPTS = 36
-const ID_HASH = 40
-const KEY_HASH = 44
-const NODE = 48
-const NEXT_IN_BUCKET = 52
-const IS_DELAYED_RETRY = 56
-const STATE = 57
-const LISTED_AS = 58
-const ROW_BYTES = 64
+const TURN = 32
+const GROUP_HASH = 40
+const SEQUENCE = 48
+const ATTEMPTS = 52
+const ID_HASH = 56
+const KEY_HASH = 60
+const NODE = 64
+const NEXT_IN_BUCKET = 68
+const IS_DELAYED_RETRY = 72
+const IS_PLAIN = 73
+const STATE = 74
+const LISTED_AS = 75
+const ROW_BYTES = 76
 
 const PAGE_SHIFT = 10
 const PAGE_ROWS = 1 << PAGE_SHIFT
@@ -29,10 +32,11 @@ const PAGE_ROWS = 1 << PAGE_SHIFT
 const CAPACITY_MIN = 8
 const NO_ROW = -1
 
-export const RowState = { absent: 0, free: 1, claimed: 2 } as const
+/** A job is `heldBack` if it has no claim, and is not the first of its group. Only `listedAs` tells that from `free`. */
+export const RowState = { absent: 0, free: 1, claimed: 2, heldBack: 3 } as const
 export type RowState = (typeof RowState)[keyof typeof RowState]
 
-/** The parts of a row that never change. */
+/** The parts of a new row. */
 export interface JobFields extends Omit<JobPlace, 'name'> {
   readonly attempts: number
   readonly isDelayedRetry: boolean
@@ -41,6 +45,10 @@ export interface JobFields extends Omit<JobPlace, 'name'> {
   readonly idHash: number
   /** 0 without a key. */
   readonly keyHash: number
+  /** 0 without a group. */
+  readonly groupHash: number
+  /** See `isPlainJob`. */
+  readonly isPlain: boolean
 }
 
 /** A view of one row. It is valid until the index changes. */
@@ -80,6 +88,23 @@ export class JobRow implements JobFields {
     return this.page.getFloat64(this.at + JOINED_MS, true)
   }
 
+  set joinedMs(timeMs: number) {
+    this.page.setFloat64(this.at + JOINED_MS, timeMs, true)
+  }
+
+  /** Its place among the jobs of its rank. That is its sequence number, unless it had to wait for its group. */
+  get turn(): number {
+    return this.page.getFloat64(this.at + TURN, true)
+  }
+
+  set turn(turn: number) {
+    this.page.setFloat64(this.at + TURN, turn, true)
+  }
+
+  get groupHash(): number {
+    return this.page.getFloat64(this.at + GROUP_HASH, true)
+  }
+
   /** Unsigned. */
   get sequence(): number {
     return this.page.getUint32(this.at + SEQUENCE, true)
@@ -103,6 +128,10 @@ export class JobRow implements JobFields {
 
   get isDelayedRetry(): boolean {
     return this.page.getUint8(this.at + IS_DELAYED_RETRY) === 1
+  }
+
+  get isPlain(): boolean {
+    return this.page.getUint8(this.at + IS_PLAIN) === 1
   }
 
   get state(): RowState {
@@ -162,11 +191,14 @@ export class JobRows {
     page.setFloat64(at + RETRY_AT_MS, fields.retryAtMs, true)
     page.setFloat64(at + ID_TIME_MS, fields.idTimeMs, true)
     page.setFloat64(at + JOINED_MS, fields.joinedMs, true)
+    page.setFloat64(at + TURN, fields.sequence >>> 0, true)
+    page.setFloat64(at + GROUP_HASH, fields.groupHash, true)
     page.setUint32(at + SEQUENCE, fields.sequence, true)
     page.setUint32(at + ATTEMPTS, Math.min(fields.attempts, 0xffff_ffff), true)
     page.setInt32(at + ID_HASH, fields.idHash, true)
     page.setInt32(at + KEY_HASH, fields.keyHash, true)
     page.setUint8(at + IS_DELAYED_RETRY, Number(fields.isDelayedRetry))
+    page.setUint8(at + IS_PLAIN, Number(fields.isPlain))
     page.setUint8(at + STATE, RowState.absent)
     page.setUint8(at + LISTED_AS, RowState.absent)
     this.link(row, node)

@@ -21,6 +21,8 @@ import type { Choice, WorkerTerms } from './job-choice.ts'
 import type { JobQuery } from './job-queries.ts'
 
 export const QUEUE_MARKER = -505
+/** Takes its place in a put of a job with both a key and a group. A leader of 0.11.0 must refuse that, because it sees no such jobs. */
+export const GROUPS_MARKER = -506
 export const CLAIM_REQUEST_NAME = '_tskeeper_claim'
 /** The most markers in one multi, each of which may need an index. The leader leaves a multi with more as it is. */
 export const MARKERS_MAX = 16
@@ -64,8 +66,11 @@ export interface Outlook extends Pick<Choice, 'jobs' | 'deferred'> {
   readonly hasInvalidLimits: boolean
 }
 
-/** `building`: ask again soon. `refused`: the member has no memory for the index, or the answer is too long. List the queue instead. */
-export type QueueReply<Answer> = { readonly answer: Answer } | 'building' | 'refused'
+/**
+ * `building`: ask again soon. `refused`: the member has no memory for the index, or the answer is too long. List the queue instead.
+ * Members of 0.11.0 leave out `knowsGroups`.
+ */
+export type QueueReply<Answer> = { readonly answer: Answer; readonly knowsGroups?: true } | 'building' | 'refused'
 
 /**
  * A place in a member's wait queue is a child watch of this path, which has no node. Unlike a data watch's, its event reaches no recursive
@@ -77,7 +82,11 @@ export function waitQueuePathOf(entries: string, isRankTime: boolean): string {
 
 /** Whether a multi may use the extension: its last int before the end's header of 9 bytes is the marker. */
 export function endsWithQueueMarker({ view, position, end }: Pick<ByteReader, 'view' | 'position' | 'end'>): boolean {
-  return end - position >= 13 && view.getInt32(end - 13) === QUEUE_MARKER
+  return end - position >= 13 && isQueueMarker(view.getInt32(end - 13))
+}
+
+export function isQueueMarker(version: number): boolean {
+  return version === QUEUE_MARKER || version === GROUPS_MARKER
 }
 
 /** Null if the text is malformed, or exceeds a limit. */
@@ -95,7 +104,7 @@ export function parseQueueRead(json: string): JobQuery | Look | null {
   const isValid =
     read.kind === 'size' ||
     (read.kind === 'count' && isClocked) ||
-    (read.kind === 'page' && isClocked && isPage && (read.after === null || isText(read.after))) ||
+    (read.kind === 'page' && isClocked && isPage && [read.after ?? '', read.group ?? ''].every(isText) && read.group !== null) ||
     (read.kind === 'find' && isList(read.texts, isText) && read.texts.length <= BATCH_MAX) ||
     (read.kind === 'look' && areTerms(read.terms) && (read.mark === null || isText(read.mark)))
   return isValid ? read : null

@@ -18,7 +18,7 @@ type Boundary = (job: JobRow) => boolean
 type SortKey = (job: JobRow) => number
 
 export interface ListRules {
-  /** Whether a job that is free or claimed belongs in the list. */
+  /** Whether a job that is not absent belongs in the list. */
   readonly holds: (job: JobRow, state: RowState) => boolean
   readonly compare: (left: JobRow, right: JobRow) => number
   /** Unless the order is that of the jobs' places: the integers by which it mainly goes, the least important first. */
@@ -34,6 +34,8 @@ export class DueSearch {
   leftOutAttempts: number | null = null
   /** No job that the search has passed for its due time is due earlier. */
   nextMs: number = Number.POSITIVE_INFINITY
+  /** Whether it is for a worker of 0.11.0, which must not get other jobs. */
+  wantsOnlyPlain = false
 
   constructor(nowMs: number) {
     this.nowMs = nowMs
@@ -55,7 +57,8 @@ class Block {
   mostAttempts = 0
   /** The earliest due time of the jobs with fewer attempts than `mostAttempts`. A search that leaves out last attempts goes by this. */
   earliestOtherDueMs = Number.POSITIVE_INFINITY
-  /** Whether it has lost a job since these three were computed. */
+  hasPlainJob = false
+  /** Whether it has lost a job since these four were computed. */
   isOutdated = false
 
   constructor(rows: Uint32Array, length: number) {
@@ -84,7 +87,8 @@ class Block {
     if (index < this.length) this.rows.copyWithin(index, index + 1, this.length + 1)
   }
 
-  remember(dueMs: number, attempts: number): void {
+  remember(dueMs: number, { attempts, isPlain }: JobRow): void {
+    this.hasPlainJob ||= isPlain
     if (attempts < this.mostAttempts) this.earliestOtherDueMs = Math.min(this.earliestOtherDueMs, dueMs)
     if (attempts > this.mostAttempts) this.earliestOtherDueMs = this.earliestDueMs
     this.mostAttempts = Math.max(this.mostAttempts, attempts)
@@ -93,6 +97,7 @@ class Block {
 
   forgetAll(): void {
     this.isOutdated = false
+    this.hasPlainJob = false
     this.earliestDueMs = Number.POSITIVE_INFINITY
     this.mostAttempts = 0
     this.earliestOtherDueMs = Number.POSITIVE_INFINITY
@@ -165,12 +170,14 @@ export class RowList {
     const start = this.locate(boundary)
     for (let blockIndex = start.blockIndex; blockIndex < this.blocks.length; blockIndex++) {
       const block = this.blockAt(blockIndex)
+      if (search.wantsOnlyPlain && !block.hasPlainJob) continue
       const leavesOutMost = block.mostAttempts === search.leftOutAttempts
       if (!search.reaches(leavesOutMost ? block.earliestOtherDueMs : block.earliestDueMs)) continue
       const firstAt = blockIndex === start.blockIndex ? start.index : 0
       for (let at = firstAt; at < block.length; at++) {
         const job = this.jobAt(block, at)
         if (leavesOutMost && job.attempts === block.mostAttempts) continue
+        if (search.wantsOnlyPlain && !job.isPlain) continue
         if (search.reaches(dueMsOf(job))) yield job
       }
       if (block.isOutdated) this.summarize(block)
@@ -189,7 +196,7 @@ export class RowList {
     }
     block.insert(index, job.row)
     this.size += 1
-    if (this.dueMsOf !== undefined) block.remember(this.dueMsOf(job), job.attempts)
+    if (this.dueMsOf !== undefined) block.remember(this.dueMsOf(job), job)
   }
 
   delete(job: JobRow): void {
@@ -227,14 +234,14 @@ export class RowList {
     yield* sortInSteps(rows, compare, pace)
   }
 
-  /** Fills the empty list with those of the rows that belong in it in this state. They come in the order of their places. */
-  *fill(candidates: Uint32Array, state: RowState, pace: Pace): Generator<undefined, void> {
+  /** Fills the empty list with those of the rows that belong in it. They come in the order of their places. */
+  *fill(candidates: Uint32Array, pace: Pace): Generator<undefined, void> {
     assert(this.size === 0, 'only an empty list is filled')
     const rows = new Uint32Array(candidates.length)
     yield* pace.inRanges(candidates.length, (start, end) => {
       for (let at = start; at < end; at++) {
         const job = this.rows.at(candidates[at] as number)
-        if (this.holds(job, state)) rows[this.size++] = job.row
+        if (this.holds(job, job.listedAs)) rows[this.size++] = job.row
       }
     })
     if (this.sortKeys !== undefined) yield* this.sort(rows.subarray(0, this.size), this.sortKeys, pace)
@@ -278,7 +285,7 @@ export class RowList {
     block.forgetAll()
     for (let at = 0; at < block.length; at++) {
       const job = this.jobAt(block, at)
-      block.remember(this.dueMsOf(job), job.attempts)
+      block.remember(this.dueMsOf(job), job)
     }
   }
 

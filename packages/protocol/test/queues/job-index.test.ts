@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { seededDraws } from '../../../../tests/support/test-seed.ts'
-import { compareJobs, entryPrefix, type JobName, keyPrefix, keyPrefixOf, parseJobName } from '../../src/layouts/queue.ts'
+import { compareInGroup, compareJobs, groupPrefix, type JobName, jobPrefix, keyPrefix, keyPrefixOf, parseJobName } from '../../src/layouts/queue.ts'
 import { JobIndex, type JobNode } from '../../src/queues/job-index.ts'
 import { DueSearch } from '../../src/queues/row-list.ts'
 import { dueAtMs, EPOCH_MS, histories, IDS, idOf, joinsWhenDue, KEYS, namesOf, QueueModel, sortedBy } from './queue-model.ts'
@@ -91,10 +91,17 @@ class Owner {
     const all = [...this.nodes.keys()].map((name) => parseJobName(name) as JobName).sort(compareJobs)
     const free = all.filter(({ name }) => !this.claims.has(name))
     const byRetryTime = sortedBy(free, ({ retryAtMs }) => retryAtMs).filter(({ retryAtMs }) => retryAtMs > 0)
+    const groups = Map.groupBy(all.toSorted(compareInGroup), ({ group }) => group)
+    const isOffered = (job: JobName): boolean => job.group === null || groups.get(job.group)?.[0] === job
+    const byTime = sortedBy(free, (job) => dueAtMs(job, true))
+    // The turns of groups depend on the history, and have their own tests.
+    const turns = new Map(index.inPlace.from().map(({ name, turn }) => [name, turn]))
+    const turnOf = ({ name, group, sequence }: JobName): number => (group === null ? sequence : (turns.get(name) ?? -1))
+    const inPlace = sortedBy(free.filter((job) => isOffered(job) && !joinsWhenDue(job)), turnOf)
     const lists = [
-      [index.inPlace, free.filter((job) => !joinsWhenDue(job)), false],
-      [index.retries, sortedBy(byRetryTime.filter(joinsWhenDue), ({ rank }) => rank), false],
-      [index.byTime, sortedBy(free, (job) => dueAtMs(job, true)), true],
+      [index.inPlace, sortedBy(inPlace, ({ rank }) => rank), false],
+      [index.retries, sortedBy(byRetryTime.filter(isOffered).filter(joinsWhenDue), ({ rank }) => rank), false],
+      [index.byTime, byTime.filter(isOffered), true],
     ] as const
     const expectJobs = (actual: Iterable<{ name: string }>, expected: readonly JobName[]): void =>
       expect(namesOf(actual).join('\n')).toBe(namesOf(expected).join('\n'))
@@ -105,6 +112,8 @@ class Owner {
       all.filter(({ name }) => this.claims.has(name)),
     )
     expectJobs(index.byRetryTime.from(), byRetryTime)
+    expectJobs(index.heldBack.from(), byTime.filter((job) => !isOffered(job)))
+    for (const [group, jobs] of groups) if (group !== null) expectJobs(index.withGroup(group), jobs)
     for (const [list, jobs, isRankTime] of lists) {
       expectJobs(list.from(), jobs)
       const search = new DueSearch(EPOCH_MS + this.below(1_000))
@@ -122,10 +131,11 @@ class Owner {
 
   private drawName(count: number, sequence: number): string {
     const retry = this.draw() < 0.4 ? '' : `retry-${this.below(3)}-${this.draw() < 0.2 ? 1 : EPOCH_MS + this.below(1_000)}-`
-    const key = this.draw() < 0.3 ? '' : keyPrefix(String(this.below(5)))
+    const key = this.draw() < 0.3 ? null : keyPrefix(String(this.below(5)))
+    const group = this.draw() < 0.6 ? null : groupPrefix(String(this.below(this.draw() < 0.5 ? 3 : 300)))
     const rank = this.draw() < 0.7 ? this.below(2) : EPOCH_MS + this.below(1_000)
     const id = idOf(EPOCH_MS + this.below(500), count.toString(16))
-    return `${retry}_c_${id}-${key}${entryPrefix(rank)}${String(sequence).padStart(10, '0')}`
+    return `${retry}${jobPrefix({ id, key, group, isCall: false, rank })}${String(sequence).padStart(10, '0')}`
   }
 
   private create(name: string): JobNode {

@@ -9,7 +9,7 @@ import { assert } from '@tskeeper/core'
 import type { ServedQueue } from './served-queue.ts'
 import type { WorkerWaitQueue } from './worker-wait-queue.ts'
 
-/** The approximate bytes of an empty index besides eight copies of its path, and of a job. */
+/** The approximate bytes of an empty index besides ten copies of its path, and of a job. */
 const QUEUE_BYTES = 8192
 const JOB_BYTES = 128
 /** How long an unused index is worth keeping for each of its jobs. */
@@ -40,7 +40,7 @@ export class IndexUse {
   }
 
   get neededBytes(): number {
-    return QUEUE_BYTES + 8 * this.queue.prefixes.entries.bytes.length + JOB_BYTES * this.jobCount
+    return QUEUE_BYTES + 10 * this.queue.prefixes.entries.bytes.length + JOB_BYTES * this.jobCount
   }
 
   /** A long queue keeps its index longer, because its next user would wait for the build. */

@@ -157,7 +157,8 @@ export class QueueIndexes implements TreeChangeListener {
     }
     const directory = tree.findPath(entries)
     const childCount = directory === 0 ? 0 : tree.nodes.getInt(directory, NodeField.CHILD_COUNT)
-    const use = new IndexUse(new ServedQueue(tree, entries), childCount, nowMs)
+    const queue = new ServedQueue(tree, entries, () => runtime.clock.nowMs())
+    const use = new IndexUse(queue, childCount, nowMs)
     this.byPath.set(entries, use)
     for (const [hash, directory] of this.hashesOf(use))
       this.byHash.set(hash, [...(this.byHash.get(hash) ?? []), { use, directory }])
@@ -202,7 +203,7 @@ export class QueueIndexes implements TreeChangeListener {
   }
 
   private hashesOf({ queue }: IndexUse): [hash: number, directory: Directory][] {
-    return (['queue', 'entries', 'claims'] as const).map((directory) => {
+    return (['queue', 'entries', 'claims', 'groups'] as const).map((directory) => {
       const { view, bytes } = queue.prefixes[directory]
       return [this.database.tree.hashOf(view, 0, bytes.length - 1), directory]
     })

@@ -1,7 +1,7 @@
 // Answers the read of the queue extension: see the protocol's `queue-extension.ts`.
 
 import { type DataTree, NodeField, OPEN_ACL_ID } from '@tskeeper/core'
-import { LIMITS_NODE, parseClaimText } from '@tskeeper/protocol/layouts'
+import { GROUPS_DIRECTORY, LIMITS_NODE, parseClaimText } from '@tskeeper/protocol/layouts'
 import {
   answerQuery,
   BATCH_MAX,
@@ -90,7 +90,7 @@ export function answerQueueRead(
 
 function writeReply(tree: DataTree, reply: QueueReply<unknown>, held: Held, out: ByteWriter): void {
   out.writeBytes(NO_STAT)
-  out.writeString(JSON.stringify(reply))
+  out.writeString(JSON.stringify(typeof reply === 'string' ? reply : { answer: reply.answer, knowsGroups: true }))
   if (held.entries.length > 0) out.writeNumber(held.czxid)
   for (const entry of held.entries) {
     tree.nodes.writeData(entry, out)
@@ -137,13 +137,15 @@ function look(
 }
 
 /** The claims with this mark that the session's last transaction has made, in their order. A look directly follows its claim. */
-function newestClaims({ tree }: ServedQueue, { session }: ClientConnection, directory: number, mark: string): number[] {
+function newestClaims(queue: ServedQueue, { session }: ClientConnection, directory: number, mark: string): number[] {
+  const { tree } = queue
   const { nodes } = tree
+  const groups = queue.find(queue, 'queue', GROUPS_DIRECTORY)
   const owned = tree.ephemerals.numbersOf(session?.id ?? 0n)
   const found: number[] = []
   for (let at = owned.length - 1; at >= Math.max(0, owned.length - SCAN_MAX) && found.length < BATCH_MAX; at--) {
     const node = owned[at] as number
-    if (node === 0) continue
+    if (node === 0 || nodes.getInt(node, NodeField.PARENT) === groups) continue
     if (nodes.getInt(node, NodeField.PARENT) !== directory) break
     if (nodes.getNumber(node, NodeField.CZXID) !== nodes.getNumber(found[0] ?? node, NodeField.CZXID)) break
     found.push(node)

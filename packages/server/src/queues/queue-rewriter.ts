@@ -5,7 +5,7 @@
 // index has only applied changes, so the prepared ones are kept beside it, and end with the leader's role.
 
 import { estimateMultiOps, type MultiContext, NodeField } from '@tskeeper/core'
-import { ADMISSIONS_NODE, LIMITS_NODE, TIMED_PAUSE_NODE } from '@tskeeper/protocol/layouts'
+import { ADMISSIONS_NODE, LIMITS_NODE, parseJobName, TIMED_PAUSE_NODE } from '@tskeeper/protocol/layouts'
 import {
   CLAIM_REQUEST_NAME,
   CLAIMS_BYTES_MAX,
@@ -15,6 +15,7 @@ import {
   claimOperationsOf,
   encodeRateLog,
   endsWithQueueMarker,
+  isQueueMarker,
   MARKED_OPS_MAX,
   MARKERS_MAX,
   parseClaimRequest,
@@ -132,14 +133,15 @@ export class QueueRewriter {
       const entry = queue.find(changes, 'entries', name)
       // A wrong index must not stop the server.
       if (entry === 0) continue
+      const group = queue.index.hasGroups ? (parseJobName(name)?.group ?? null) : null
       claimBytes += claimBytesOf(path.length, mark.length, acl ?? [])
       // One reply should carry all jobs.
       dataBytes += tree.nodes.getInt(entry, NodeField.DATA_LENGTH) + OVERHEAD_BYTES + name.length
       if (claimCount > 0 && (claimBytes > CLAIMS_BYTES_MAX || dataBytes > QUEUE_BYTES_MAX)) break
       claimCount++
       const isCounted = changes.isAllowed(entry, Perm.create) && changes.isAllowed(entry, Perm.delete)
-      for (const operation of claimOperationsOf(path, `${paths.claims}/${name}`, isCounted))
-        parts.push(partOf(operation, mark, acl))
+      const claimed = { job: path, claim: `${paths.claims}/${name}`, group: group && `${paths.groups}/${group}` }
+      for (const operation of claimOperationsOf(claimed, isCounted)) parts.push(partOf(operation, mark, acl))
     }
     const { timedPause, limits, log, nowMs } = settings
     if (timedPause !== undefined && claimCount > 0) parts.push(...deletionOfPause(queue, changes))
@@ -182,7 +184,7 @@ function peekParts(input: ByteReader): MultiPart[] {
 }
 
 function isMarker({ op, request }: MultiPart): boolean {
-  return op === Op.check && request.version === QUEUE_MARKER
+  return op === Op.check && isQueueMarker(request.version)
 }
 
 function pathOf({ request }: MultiPart): string {
@@ -201,6 +203,8 @@ function partOf({ type, path }: ClaimOperation, mark: Uint8Array, acl: CreateReq
   switch (type) {
     case 'claim':
       return { op: Op.create, request: { path, data: mark, acl, flags: CreateMode.ephemeral } }
+    case 'group':
+      return { op: Op.create, request: { path, data: NO_DATA, acl, flags: CreateMode.ephemeral } }
     case 'create':
       return { op: Op.create, request: { path, data: NO_DATA, acl: OPEN_ACL, flags: CreateMode.persistent } }
     case 'delete':

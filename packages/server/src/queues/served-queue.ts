@@ -6,8 +6,10 @@ import {
   CLAIMS_DIRECTORY,
   claimCountOf,
   ENTRIES_DIRECTORY,
+  GROUPS_DIRECTORY,
   LIMITS_NODE,
   PAUSE_NODE,
+  parseJobName,
   parseLimits,
   parsePauseDuration,
   TIMED_PAUSE_NODE,
@@ -27,7 +29,7 @@ export interface NodeFinder {
   findNode(path: DataView, start: number, length: number): number
 }
 
-export type Directory = 'queue' | 'entries' | 'claims'
+export type Directory = 'queue' | 'entries' | 'claims' | 'groups'
 
 const scratch = new ByteWriter(256)
 
@@ -41,15 +43,16 @@ export class ServedQueue implements NodeFinder {
   readonly prefixes: Readonly<Record<Directory, ByteArea>>
 
   /** `entries` is the path of the directory of jobs. */
-  constructor(tree: DataTree, entries: string) {
+  constructor(tree: DataTree, entries: string, nowMs: () => number) {
     const queue = entries.slice(0, -ENTRIES_DIRECTORY.length - 1)
     const claims = claimsPathOf(entries)
+    const groups = `${queue}/${GROUPS_DIRECTORY}`
     const prefixOf = (path: string): ByteArea => byteAreaOf(utf8Bytes(`${path}/`))
     this.tree = tree
-    this.paths = { queue, entries, claims }
-    this.prefixes = { queue: prefixOf(queue), entries: prefixOf(entries), claims: prefixOf(claims) }
+    this.paths = { queue, entries, claims, groups }
+    this.prefixes = { queue: prefixOf(queue), entries: prefixOf(entries), claims: prefixOf(claims), groups: prefixOf(groups) }
     this.hashSeed = tree.hashOf(this.prefixes.entries.view, 0, this.prefixes.entries.bytes.length)
-    this.index = new JobIndex((node) => this.nameOf('entries', node), this.hashSeed)
+    this.index = new JobIndex((node) => this.nameOf('entries', node), this.hashSeed, nowMs)
   }
 
   /** Fills the index from the tree. The caller reports each child that comes, goes or is renumbered, also between the steps. */
@@ -134,7 +137,8 @@ export class ServedQueue implements NodeFinder {
       const node = this.find(finder, 'entries', name)
       return claimCountOf({ cversion: nodes.getInt(node, NodeField.CVERSION), aversion: nodes.getInt(node, NodeField.AVERSION) })
     }
-    return { index: this.index, scanMax: SCAN_MAX, interruptionsOf, ...(newer && { newer }) }
+    const isGroupTaken: KnownQueue['isGroupTaken'] = ({ name }) => this.find(finder, 'groups', parseJobName(name)?.group ?? '') !== 0
+    return { index: this.index, scanMax: SCAN_MAX, interruptionsOf, isGroupTaken, ...(newer && { newer }) }
   }
 
   /** Reads the pauses and the limits, whoever may read them. Invalid limits count as a pause. The data comes from the applied tree. */

@@ -12,7 +12,7 @@ const EVENTS = {
 
 function useIn(state: IndexState): IndexUse {
   const { tree } = new Database({ hashSeed: 1, isDigestEnabled: false, areExtendedTypesEnabled: false, hasOldTtlNodes: false })
-  const use = new IndexUse(new ServedQueue(tree, '/q/entries'), CHILD_COUNT, 0)
+  const use = new IndexUse(new ServedQueue(tree, '/q/entries', () => 0), CHILD_COUNT, 0)
   use.bytes = use.neededBytes
   if (state === 'ready') use.becomeReady()
   if (state === 'dropped') use.becomeDropped(0)
