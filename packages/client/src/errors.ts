@@ -15,6 +15,12 @@ export type ClientErrorCode =
   | 'REPLY_TOO_LARGE'
   /** A task under a lock finished, but the lock was lost meanwhile. The error has the task's `result`. */
   | 'LEASE_LOST'
+  /** The job of a queue's `call` has finally failed. */
+  | 'JOB_FAILED'
+  /** The job of a queue's `call` was cancelled. */
+  | 'JOB_CANCELLED'
+  /** The job of a queue's `call` has ended, but no usable result has arrived. */
+  | 'NO_RESULT'
   /** A server sent a code that this client does not know; `wireCode` has it. */
   | 'UNKNOWN_ERROR'
 
@@ -33,8 +39,9 @@ export type ErrorCode = WireErrorCode | ClientErrorCode
  * - `server`: a server refused the operation.
  * - `usage`: the call itself is wrong or exceeds a size limit, or the caller cancelled it.
  * - `lease`: a task ran to its end, but perhaps not exclusively. Repeating it would repeat its work.
+ * - `job`: the job of a queue's `call` has ended without a result. Repeating the call would put a new job.
  */
-export type ErrorCategory = 'connection' | 'session' | 'server' | 'usage' | 'lease'
+export type ErrorCategory = 'connection' | 'session' | 'server' | 'usage' | 'lease' | 'job'
 
 /** The properties of an error other than its code and message. */
 export interface ErrorDetails {
@@ -264,6 +271,10 @@ function categoryOf(code: ErrorCode): ErrorCategory {
       return 'usage'
     case 'LEASE_LOST':
       return 'lease'
+    case 'JOB_FAILED':
+    case 'JOB_CANCELLED':
+    case 'NO_RESULT':
+      return 'job'
     default:
       return 'server'
   }

@@ -99,7 +99,9 @@ function warn(message: string, cause: unknown): void {
   process.emitWarning(text, { type: 'TskeeperWarning', ...(detail === undefined ? {} : { detail }) })
 }
 
-const runtime: ClientRuntime = { clock, timers, random, transport: nodeTransport, resolver, tracing, warn }
+const jobEnds = channel('tskeeper:queue:job:end')
+
+const runtime: ClientRuntime = { clock, timers, random, transport: nodeTransport, resolver, tracing, jobEnds, warn }
 
 /** The runtime of a Node process: its clock, timers, random numbers, name resolution and sockets. */
 export function nodeRuntime(): ClientRuntime {

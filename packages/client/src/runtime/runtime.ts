@@ -15,6 +15,8 @@ export interface ClientRuntime {
   readonly resolver: Resolver
   /** Receives the start and the end of each request. */
   readonly tracing?: Tracing
+  /** Receives the end of each attempt at a queue's job. */
+  readonly jobEnds?: { readonly hasSubscribers: boolean; publish(end: object): void }
   /**
    * Shows important messages to the user if a client has no logger; `cause` is the error behind the message, or null. Without
    * this function the client shows none.

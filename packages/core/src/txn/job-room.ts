@@ -9,6 +9,7 @@
 //   an empty container of a job's end                          exempt nodes
 //   an empty container of `WORKER_DIRECTORIES`                 exempt nodes, or the memory's reserve
 //   an empty claim in a queue without one, and its attempt     exempt nodes; the claim also the memory's reserve
+//   an empty node of a group, in a queue without one           exempt nodes, or the memory's reserve
 //
 // A job's end is a multi whose first two deletes are those of <queue>/taken/<job> and <queue>/entries/<job>.
 //
@@ -21,6 +22,7 @@ import {
   CLAIMS_DIRECTORY,
   DEAD_LETTER_DIRECTORY,
   ENTRIES_DIRECTORY,
+  GROUPS_DIRECTORY,
   parseJobName,
 } from '@tskeeper/protocol/layouts'
 import { ErrorCode, utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
@@ -32,8 +34,8 @@ import type { PendingTreeView } from './pending-view.ts'
 
 /** How far exempt nodes may raise a quota's usage above its limit, pending writes included. */
 const EXEMPT_NODES_MAX = 64
-/** Directories outlast their jobs, so they leave the last exempt nodes to a claim and its attempt. */
-const EXEMPT_DIRECTORIES_MAX = EXEMPT_NODES_MAX - 2
+/** Directories outlast their jobs, so they leave the last exempt nodes to a claim, its group and its attempt. */
+const EXEMPT_DIRECTORIES_MAX = EXEMPT_NODES_MAX - 3
 /** The directories for the successors of jobs stop earlier still. Otherwise no worker could create the one that it needs to claim them. */
 const EXEMPT_END_DIRECTORIES_MAX = 48
 
@@ -43,6 +45,7 @@ const PATH_SLACK_BYTES = 128
 /** The directories that a worker creates to claim, fail or requeue a job. It needs one only while the node `whileUsed` has children. */
 const WORKER_DIRECTORIES = [
   { suffix: `/${CLAIMS_DIRECTORY}`, whileUsed: `/${ENTRIES_DIRECTORY}` },
+  { suffix: `/${GROUPS_DIRECTORY}`, whileUsed: `/${ENTRIES_DIRECTORY}` },
   { suffix: `/${DEAD_LETTER_DIRECTORY}`, whileUsed: `/${CLAIMS_DIRECTORY}` },
   { suffix: `/${DEAD_LETTER_DIRECTORY}/${ENTRIES_DIRECTORY}`, whileUsed: `/${CLAIMS_DIRECTORY}` },
   { suffix: `/${ENTRIES_DIRECTORY}`, whileUsed: `/${DEAD_LETTER_DIRECTORY}/${CLAIMS_DIRECTORY}` },
@@ -147,16 +150,18 @@ export class JobRoom {
     return true
   }
 
-  /** Whether this is the first claim in its queue, or a directory that a worker needs. */
+  /** Whether this is the first claim or the first group's node in its queue, or a directory that a worker needs. */
   isNeededToDrain(kind: WriteKind, path: string): boolean {
-    return kind === 'container' ? this.isNeededByWorker(path) : this.jobOfFirstClaim(path) !== null
+    if (kind === 'container') return this.isNeededByWorker(path)
+    return this.jobOfFirstClaim(path) !== null || (kind === 'ephemeral' && this.isFirstGroup(path))
   }
 
   private takeExemptNode(request: Uint8Array, { kind, path, addedBytes, excess }: RefusedWrite): boolean {
     if (kind === 'set' || addedBytes > 0) return false
     const claimedJob = kind === 'ephemeral' ? this.jobOfFirstClaim(path) : null
     const isAttempt = this.claimedJob !== null && path === `${this.claimedJob}/${ATTEMPT_NODE}`
-    const claimExcessMax = claimedJob !== null || isAttempt ? EXEMPT_NODES_MAX : 0
+    const isGroup = kind === 'ephemeral' && this.isFirstGroup(path)
+    const claimExcessMax = claimedJob !== null || isGroup || isAttempt ? EXEMPT_NODES_MAX : 0
     const excessMax = kind === 'container' ? this.excessMaxOfDirectory(request, path) : claimExcessMax
     if (excessMax === 0) return false
     this.forgetApplied()
@@ -164,7 +169,7 @@ export class JobRoom {
     const deletedCount = this.endedJob(request)?.claimQuota === excess.path ? 1 : 0
     const usage = excess.usage + (this.pendingCounts.get(excess.path) ?? 0) - deletedCount
     if (usage > excess.limit + excessMax) return false
-    this.claimedJob = claimedJob
+    if (!isGroup) this.claimedJob = claimedJob
     this.noteCreate(path)
     return true
   }
@@ -210,6 +215,13 @@ export class JobRoom {
     const claim = claimOf(path)
     if (claim === null || this.childCountOf(claim.directory) > 0) return null
     return this.find(claim.job) === 0 ? null : claim.job
+  }
+
+  /** Whether `path` is the first node of a group in a queue that has a claim. */
+  private isFirstGroup(path: string): boolean {
+    const directory = path.slice(0, path.lastIndexOf('/'))
+    if (!directory.endsWith(`/${GROUPS_DIRECTORY}`) || this.childCountOf(directory) > 0) return false
+    return this.childCountOf(directory.slice(0, -GROUPS_DIRECTORY.length) + CLAIMS_DIRECTORY) > 0
   }
 
   private isNeededByWorker(path: string): boolean {

@@ -14,12 +14,9 @@ export const QUOTA_SHARES = 16
 /** The free nodes under a count quota that a transaction with several claims leaves for draining the queue. */
 export const QUOTA_NODES_SPARED = 8
 
-/**
- * `claim` creates an ephemeral node with the worker's ACL and mark, and `group` one without the mark. `create` makes an empty node with the
- * open ACL.
- */
+/** `claim` creates an ephemeral node with the worker's ACL and mark. `create` makes an empty node with the open ACL. */
 export interface ClaimOperation {
-  readonly type: 'claim' | 'group' | 'create' | 'delete' | 'check'
+  readonly type: 'claim' | 'create' | 'delete' | 'check'
   readonly path: string
 }
 
@@ -36,7 +33,7 @@ export interface ClaimedPaths {
  */
 export function claimOperationsOf({ job, claim, group }: ClaimedPaths, isCounted: boolean): ClaimOperation[] {
   const operations: ClaimOperation[] = [{ type: 'claim', path: claim }]
-  if (group !== null) operations.push({ type: 'group', path: group })
+  if (group !== null) operations.push({ type: 'claim', path: group })
   const child = `${job}/${ATTEMPT_NODE}`
   if (isCounted) operations.push({ type: 'create', path: child }, { type: 'delete', path: child })
   else operations.push({ type: 'check', path: job })

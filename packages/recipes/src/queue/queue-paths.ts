@@ -31,6 +31,23 @@ export class QueuePaths {
     return `${this.queue}/${layouts.RECEIPTS_DIRECTORY}`
   }
 
+  get groups(): string {
+    return `${this.queue}/${layouts.GROUPS_DIRECTORY}`
+  }
+
+  /** The node that the job's claim creates for its group. Null if it has no group. */
+  groupOf({ group }: Pick<layouts.JobName, 'group'>): string | null {
+    return group && `${this.groups}/${group}`
+  }
+
+  get replies(): string {
+    return `${this.queue}/${layouts.REPLIES_DIRECTORY}`
+  }
+
+  reply(jobId: string): string {
+    return `${this.replies}/${jobId}`
+  }
+
   get pause(): string {
     return `${this.queue}/${layouts.PAUSE_NODE}`
   }
@@ -52,7 +69,7 @@ export class QueuePaths {
     return new QueuePaths(`${this.queue}/${layouts.DEAD_LETTER_DIRECTORY}`)
   }
 
-  /** In a dead-letter queue, the directory of the reasons why its jobs failed. */
+  /** In a dead-letter queue, the directory of the reasons why jobs have failed, finally or in their last attempt. */
   get reasons(): string {
     return `${this.queue}/reasons`
   }

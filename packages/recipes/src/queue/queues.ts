@@ -2,17 +2,7 @@ import { type DataInput, type ZooKeeper, ZooKeeperError } from '@tskeeper/client
 import * as checks from '@tskeeper/client/internal/argument-checks'
 import * as layouts from '@tskeeper/protocol/layouts'
 import * as queues from '@tskeeper/protocol/queues'
-import {
-  ACL_OPTION_RULES,
-  checkRecipeArguments,
-  countRule,
-  OPTIONS_ITERATOR_SIGNATURE,
-  type OptionRuleTable,
-  type Rule,
-  rules,
-  WAIT_METHOD_SIGNATURE,
-  waitOptionsRule,
-} from '../argument-rules.ts'
+import { checkRecipeArguments, type Rule, rules } from '../argument-rules.ts'
 import { type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 import { coalesceReads } from '../session/coalesce-reads.ts'
 import type { CancelOptions } from './inspect/cancel-jobs.ts'
@@ -29,6 +19,7 @@ import {
 import { type JobListOptions, type JobState, type ListedJob, listJobs } from './inspect/job-listing.ts'
 import { maintenanceOf } from './inspect/maintenance.ts'
 import {
+  type CallOptions,
   type Job,
   JobQueue,
   type NoCodec,
@@ -40,9 +31,9 @@ import {
 import { PREPARE_PUT } from './put/attached-writes.ts'
 import type { JobDraft } from './put/new-job.ts'
 import type { QueueLimits } from './queue-limits.ts'
-import { QUEUE_OPTION_HINTS } from './take/attempts.ts'
+import { methodsOf, OPTIONS, PUT, PUT_AT, PUT_WITH_DELAY, PUT_WITH_PRIORITY } from './queue-rules.ts'
 import type { TakenEntry } from './take/taken-entry.ts'
-import { type JobHandler, type ProcessOptions, WORKER_OPTIONS_RULE } from './take/worker.ts'
+import { type JobHandler, type ProcessOptions } from './take/worker.ts'
 
 /** Options of `poll` and `size`, which wait for the servers but not for jobs. */
 export type PollOptions = WaitOptions
@@ -69,128 +60,16 @@ export interface TakeSide {
   size(options?: PollOptions): Promise<number>
 }
 
-const COUNT_MAX = rules.numeric(
-  rules.rule(
-    'a whole number above 0',
-    (value) => value === Number.POSITIVE_INFINITY || (Number.isInteger(value) && Number(value) > 0),
-  ),
-)
-
-// Reject a bare zod schema: it has `encode` and `decode`, too, but would fail every job.
-const CODEC = rules.rule(
-  'a codec such as textCodec or schemaCodec(schema)',
-  (value) => ['encode', 'decode'].every((name) => typeof Object(value)[name] === 'function') && !('~standard' in Object(value)),
-)
-const OPTIONS = rules.options<QueueOptions>(
-  {
-    attemptsMax: COUNT_MAX,
-    codec: CODEC,
-    ...ACL_OPTION_RULES,
-  },
-  { hints: { 'limiter rate rateLimit runningMax': 'call queue.setLimits({ runningMax, rate })' } },
-)
-
-/** Deduplication keys are limited in length, because they are part of the jobs' names, which workers keep in memory. */
-const KEY_LENGTH_MAX = 200
-const KEY = {
-  deduplicationKey: rules.rule(
-    `a string of 1 to ${KEY_LENGTH_MAX} characters; pass the hash of a longer one`,
-    (value) => typeof value === 'string' && value.length > 0 && value.length <= KEY_LENGTH_MAX,
-  ),
-}
-const BY_KEY = rules.options<{ deduplicationKey: string }>({ deduplicationKey: rules.required(KEY.deduplicationKey) })
-const JOB_FORMS = "a job's id or the path that put has returned"
-const JOBS: Rule = {
-  takesNull: true,
-  check(value, warn) {
-    if (value === null || typeof value === 'string') return value
-    if (typeof value !== 'object') throw rules.mustBe(`${JOB_FORMS}, or { deduplicationKey }`, value)
-    return BY_KEY.check(value, warn)
-  },
-}
-const STATE = rules.rule("'waiting', 'delayed' or 'running'; allFailures lists the failed jobs", (value) =>
-  ['waiting', 'delayed', 'running'].includes(value as string),
-)
-const LIST_OPTIONS = checks.endlessOptions<JobListOptions>({ limit: COUNT_MAX, after: rules.text, signal: checks.signal })
-const LIMIT = rules.numeric(rules.integer(1, layouts.LIMIT_MAX))
-const RATE = rules.options<NonNullable<QueueLimits['rate']>>(
-  { count: rules.required(LIMIT), windowMs: rules.required(rules.numeric(rules.integer(1, layouts.WINDOW_MS_MAX))) },
-  { example: '{ count: 100, windowMs: 60_000 }' },
-)
-const LIMITS_EXAMPLE = '{ runningMax: 5, rate: { count: 100, windowMs: 60_000 } }, where null removes a limit'
-const orNull = (inner: Rule): Rule => ({
-  takesNull: true,
-  check: (value, warn) => (value === null ? null : inner.check(value, warn)),
-})
-const LIMIT_FIELDS = rules.options<QueueLimits>({ runningMax: orNull(LIMIT), rate: orNull(RATE) })
-/** `setLimits(null)` is meant to remove the limits, so it must not count as missing options. */
-const LIMITS: Rule = {
-  check(value, warn) {
-    if (!rules.isOptionsObject(value)) throw rules.mustBe(`an object such as ${LIMITS_EXAMPLE}`, value)
-    return LIMIT_FIELDS.check(value, warn)
-  },
-}
-/** A duration may be negative, as `time - Date.now()` is for a time that has passed. */
-const DURATION_MS = rules.numeric(
-  rules.duration(rules.number('a number of milliseconds up to a year, such as 10_000', -layouts.RANK_MAX, layouts.WINDOW_MS_MAX)),
-)
-const TAKE = waitOptionsRule({}, QUEUE_OPTION_HINTS)
-const TAKE_METHODS = {
-  cancel: { rejects: { jobs: JOBS, options: waitOptionsRule({ running: rules.flag }) } },
-  runNow: { rejects: { job: JOBS, ...WAIT_METHOD_SIGNATURE.rejects } },
-  job: { rejects: { job: JOBS, ...WAIT_METHOD_SIGNATURE.rejects } },
-  take: { rejects: { options: TAKE } },
-  poll: { rejects: { options: TAKE } },
-  size: WAIT_METHOD_SIGNATURE,
-  process: { rejects: { handler: rules.callback, options: WORKER_OPTIONS_RULE } },
-  failures: WAIT_METHOD_SIGNATURE,
-  allFailures: OPTIONS_ITERATOR_SIGNATURE,
-  jobCounts: WAIT_METHOD_SIGNATURE,
-  jobs: { throws: { state: STATE, options: LIST_OPTIONS } },
-  pause: { rejects: { options: waitOptionsRule({ durationMs: DURATION_MS }) } },
-  resume: WAIT_METHOD_SIGNATURE,
-  isPaused: WAIT_METHOD_SIGNATURE,
-  setLimits: { rejects: { limits: LIMITS, ...WAIT_METHOD_SIGNATURE.rejects } },
-  limits: WAIT_METHOD_SIGNATURE,
-}
-
-const TIME = rules.numeric(rules.number('a Date, or a number of milliseconds since 1970'))
-const DUE: Rule = { check: (value, warn) => TIME.check(Object(value) === value ? Object(value).valueOf() : value, warn) }
-/** A delay may be negative, as `time - Date.now()` is for a time that has passed. */
-const DELAY_MS = rules.numeric(
-  rules.duration(rules.number('a number of milliseconds, such as 600_000', -layouts.RANK_MAX, layouts.RANK_MAX)),
-)
-const PUT_HINTS = {
-  ...QUEUE_OPTION_HINTS,
-  priority: 'only a PriorityQueue has it',
-  dueMs: 'only DelayQueue.putAt has it',
-  'timeout timeoutMs': 'deadlineMs limits this call; to limit the job, pass { timeoutMs } to process',
-}
-
-function putOptionsRule<T>(table: OptionRuleTable<T>): Rule {
-  return waitOptionsRule<object>({ ...table, ...KEY }, PUT_HINTS)
-}
-
-/** The rules for the options of `put`, and for those of an attached put, which does not wait. */
-function putRules<T>(table: OptionRuleTable<T>): Record<'put' | 'attached', Rule> {
-  return { put: putOptionsRule(table), attached: rules.options<object>({ ...table, ...KEY }, { hints: PUT_HINTS }) }
-}
-
-const PUT = putRules({ delayMs: DELAY_MS })
-const PUT_WITH_PRIORITY = putRules({ priority: rules.required(countRule), delayMs: DELAY_MS })
-const PUT_WITH_DELAY = putRules({ delayMs: rules.required(DELAY_MS) })
-const PUT_AT = putOptionsRule({ dueMs: rules.required(DUE) })
-
 /** A due time below this share of the current time is in the early 1970s, so it is a duration or a time in seconds. */
 const DUE_SHARE_MIN = 0.1
 
 /** Accesses a queue's private `#entries`. A protected member could collide with a name in an application's subclass. */
-let entriesOf: <T>(queue: Queue<T>) => JobQueue<T>
+let entriesOf: <T, R>(queue: Queue<T, R>) => JobQueue<T, R>
 
 /** The members that `FifoQueue`, `PriorityQueue` and `DelayQueue` share. The package does not export this class. */
-abstract class Queue<T> implements TakeSide {
+abstract class Queue<T, R> implements TakeSide {
   readonly path: string
-  readonly #entries: JobQueue<T>
+  readonly #entries: JobQueue<T, R>
 
   static {
     entriesOf = (queue) => queue.#entries
@@ -199,7 +78,7 @@ abstract class Queue<T> implements TakeSide {
   /** @internal */
   constructor(
     name: string,
-    given: readonly [zk: ZooKeeper, path: string, options?: QueueOptions<T> | undefined],
+    given: readonly [zk: ZooKeeper, path: string, options?: QueueOptions<T, R> | undefined],
     isRankTime = false,
   ) {
     const [zk, path] = given
@@ -224,12 +103,12 @@ abstract class Queue<T> implements TakeSide {
    *
    * A job is acknowledged when the handler returns. If the handler throws or its time is up, the error is logged and the job
    * is retried after `backoff`, until `attemptsMax` moves it to `failed`. A job that the codec cannot decode moves there at
-   * once. If the claim is lost, the job runs again, even if the handler returns.
+   * once. If the claim is lost, the job runs again, even if the handler returns. What the handler returns is the result of a `call`.
    *
    * The call survives lost connections, and expired sessions if the client has `renewSession`. It rejects if the client has no more
    * sessions, or if the servers refuse to hand out or delete a job, for example with `NO_AUTH`. No job is lost then.
    */
-  process(handler: JobHandler<Job<T, Uint8Array>>, options?: ProcessOptions): Promise<void> {
+  process(handler: JobHandler<Job<T, Uint8Array>, Job<R, unknown>>, options?: ProcessOptions): Promise<void> {
     return this.#entries.process(handler, options)
   }
 
@@ -290,7 +169,8 @@ abstract class Queue<T> implements TakeSide {
 
   /**
    * Iterates over the jobs that are in a state when the iteration begins, without taking them. Delayed jobs come in the order of their due
-   * times, and others by their places, where a retry has its old one. Jobs that end meanwhile are left out.
+   * times, and others by their places, where a retry has its old one. With `group`, they come in the group's order.
+   * Jobs that end meanwhile are left out.
    *
    * It reads the names in pages, and 32 payloads at a time. For pages of your own, pass `limit` and `after`.
    */
@@ -384,7 +264,7 @@ abstract class Queue<T> implements TakeSide {
   }
 }
 
-function clientOf<T>(queue: Queue<T>): ZooKeeper {
+function clientOf<T, R>(queue: Queue<T, R>): ZooKeeper {
   return entriesOf(queue).zk
 }
 
@@ -398,6 +278,10 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * `TakenEntry.retry`). That holds strictly for a single worker, and in a queue with limits. Otherwise a later job can start first.
  * Dead or frozen idle workers delay a job by at most 1.2 s and a few round trips. Writes that are attached to a job
  * (`TakenEntry.attachPut`) commit exactly once, with its acknowledgement.
+ *
+ * **Groups.** Jobs with the same option `group` run one at a time, in the order in which the servers received their puts, also through
+ * retries, crashes and failovers. Two of them never have claims at once. But a handler that goes on after it has lost its claim can overlap
+ * with the next job. kazoo's workers ignore groups.
  *
  * **Failure modes.** When the session expires before the answer to `put` arrives, and the job is not there, the client cannot
  * know whether another client finished it or it was never added: `put` rejects with `mayHaveBeenApplied` (and `SESSION_EXPIRED`,
@@ -427,13 +311,16 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * |---|---|
  * | `entries/_c_<id>-entry-<rank of 15 digits>-<number>` | a job. The id is a version 7 UUID with the time when it is first due |
  * | `taken/<same name>` | its claim, ephemeral. It holds a UUID, and the client's `name` after a space |
+ * | `groups/group=<group>=` | ephemeral, beside the claim of a group's job |
+ * | `replies/<id>` | ephemeral, of a client that waits in `call` |
  * | `receipts/<uuid>` | ephemeral, of a client that has put a job |
- * | `failed` | another queue, with the reasons of its jobs in `failed/reasons` |
+ * | `failed` | another queue, with the reasons of its jobs in `failed/reasons`, where retried jobs have their last errors |
  * | `_tskeeper_paused`, `_tskeeper_paused_for` | a pause, and a timed one |
  * | `_tskeeper_limits`, `_tskeeper_admissions` | the limits, and the recent claims |
  * | `waiting/...`, `receipts/...-lock-<number>` | only in the fallback: workers, and producers with keys, that wait for their turn |
  *
  * A key stands before `entry-`, as `key=<key>=`. With a delay and after `retry`, the name starts with `retry-<attempts>-<due time>-`.
+ * A call or a job of a group has `reply=`, `group=<group>=` or both, and then `job-` in place of `entry-`.
  *
  * ```ts
  * const queue = new FifoQueue(zk, '/mails')
@@ -441,17 +328,17 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * await queue.process((data) => print(data), { concurrency: 4, signal: shutdown })
  * ```
  */
-export class FifoQueue<T = NoCodec> extends Queue<T> {
+export class FifoQueue<T = NoCodec, R = NoCodec> extends Queue<T, R> {
   static {
     checks.checkMethods(
       FifoQueue.prototype,
       'FifoQueue.',
-      { put: { rejects: { data: rules.anything, options: PUT.put } }, ...TAKE_METHODS },
+      methodsOf(PUT),
       clientOf,
     )
   }
 
-  constructor(zk: ZooKeeper, path: string, ...options: QueueArguments<T>) {
+  constructor(zk: ZooKeeper, path: string, ...options: QueueArguments<T, R>) {
     super('FifoQueue', [zk, path, options[0]])
   }
 
@@ -468,6 +355,25 @@ export class FifoQueue<T = NoCodec> extends Queue<T> {
     return entriesOf(this).put('FifoQueue.put', data, placeByPriority(this, options), options)
   }
 
+  /**
+   * Puts a job, and resolves with what its handler returns, decoded by the option `resultCodec`. Without that option, handlers return
+   * text, bytes or nothing, and the result is bytes. A job that a worker of `take` acknowledges has an empty result.
+   *
+   * It waits through retries and lost connections, by default without a deadline. It rejects with a `CallError` if the job finally fails
+   * or is cancelled, and if the caller gives up or loses its session, which leaves the job in the queue.
+   *
+   * The result commits with the job's acknowledgement, into an ephemeral node of the caller. So both need the permissions `create`,
+   * `delete`, `read` and `write` on `<path>/replies`. A result that is too large for a node, or that a worker may not write, does not keep
+   * the job from ending.
+   *
+   * ```ts
+   * const label = await labels.call(parcel, { deadlineMs: 5_000 })
+   * ```
+   */
+  call(data: Job<T, DataInput>, options?: CallOptions): Promise<Job<R, Uint8Array>> {
+    return entriesOf(this).call('FifoQueue.call', data, placeByPriority(this, options), options)
+  }
+
   /** @internal */
   [PREPARE_PUT](data: unknown, options: unknown): PreparedPut {
     return preparePut(this, PUT.attached, placeByPriority, data, options)
@@ -478,29 +384,34 @@ export class FifoQueue<T = NoCodec> extends Queue<T> {
  * A queue that delivers jobs by priority, and first in, first out within a priority.
  *
  * **Guarantees, failure modes and layout** are those of `FifoQueue`; the rank is the priority. A new job does not interrupt the
- * work on others, even if it is more urgent.
+ * work on others, even if it is more urgent. Nor does it overtake the earlier jobs of its group.
  *
  * ```ts
  * await new PriorityQueue(zk, '/jobs').put('restart', { priority: 1 })
  * ```
  */
-export class PriorityQueue<T = NoCodec> extends Queue<T> {
+export class PriorityQueue<T = NoCodec, R = NoCodec> extends Queue<T, R> {
   static {
     checks.checkMethods(
       PriorityQueue.prototype,
       'PriorityQueue.',
-      { put: { rejects: { data: rules.anything, options: PUT_WITH_PRIORITY.put } }, ...TAKE_METHODS },
+      methodsOf(PUT_WITH_PRIORITY),
       clientOf,
     )
   }
 
-  constructor(zk: ZooKeeper, path: string, ...options: QueueArguments<T>) {
+  constructor(zk: ZooKeeper, path: string, ...options: QueueArguments<T, R>) {
     super('PriorityQueue', [zk, path, options[0]])
   }
 
   /** Adds a job. The priority is a non-negative integer, and lower numbers are taken first. */
   put(data: Job<T, DataInput>, options: PutOptions & { readonly priority: number }): Promise<string | null> {
     return entriesOf(this).put('PriorityQueue.put', data, placeByPriority(this, options), options)
+  }
+
+  /** Like `FifoQueue.call`, with a priority. */
+  call(data: Job<T, DataInput>, options: CallOptions & { readonly priority: number }): Promise<Job<R, Uint8Array>> {
+    return entriesOf(this).call('PriorityQueue.call', data, placeByPriority(this, options), options)
   }
 
   /** @internal */
@@ -514,27 +425,27 @@ export class PriorityQueue<T = NoCodec> extends Queue<T> {
  *
  * **Guarantees, failure modes and layout** are those of `FifoQueue`; the rank is the time at which the job is due, in
  * milliseconds since 1970, and jobs are taken in the order of these times. The producer computes the due time with its clock,
- * and the worker compares it with its own, so clock skew makes jobs early or late.
+ * and the worker compares it with its own, so clock skew makes jobs early or late. A job also waits for the earlier puts of its group. Groups
+ * do not take turns here: the one whose next job is due first goes first.
  *
  * ```ts
  * await new DelayQueue(zk, '/reminders').put('call back', { delayMs: 60_000 })
  * ```
  */
-export class DelayQueue<T = NoCodec> extends Queue<T> {
+export class DelayQueue<T = NoCodec, R = NoCodec> extends Queue<T, R> {
   static {
     checks.checkMethods(
       DelayQueue.prototype,
       'DelayQueue.',
       {
-        put: { rejects: { data: rules.anything, options: PUT_WITH_DELAY.put } },
+        ...methodsOf(PUT_WITH_DELAY),
         putAt: { rejects: { data: rules.anything, options: PUT_AT } },
-        ...TAKE_METHODS,
       },
       clientOf,
     )
   }
 
-  constructor(zk: ZooKeeper, path: string, ...options: QueueArguments<T>) {
+  constructor(zk: ZooKeeper, path: string, ...options: QueueArguments<T, R>) {
     super('DelayQueue', [zk, path, options[0]], true)
   }
 
@@ -542,6 +453,12 @@ export class DelayQueue<T = NoCodec> extends Queue<T> {
   put(data: Job<T, DataInput>, options: PutOptions & { readonly delayMs: number }): Promise<string | null> {
     const { delayMs, ...wait } = options
     return this.putAt(data, { ...wait, dueMs: clientOf(this).runtime.clock.nowMs() + delayMs })
+  }
+
+  /** Like `FifoQueue.call`, for a job that is due after `delayMs` milliseconds. */
+  call(data: Job<T, DataInput>, options: CallOptions & { readonly delayMs: number }): Promise<Job<R, Uint8Array>> {
+    const dueMs = clientOf(this).runtime.clock.nowMs() + options.delayMs
+    return entriesOf(this).call('DelayQueue.call', data, placeByTime(this, { dueMs }), options)
   }
 
   /**
@@ -554,7 +471,7 @@ export class DelayQueue<T = NoCodec> extends Queue<T> {
 
   /** @internal */
   [PREPARE_PUT](data: unknown, options: unknown): PreparedPut {
-    const place = (queue: Queue<T>, { delayMs = 0 }: PutOptions): Placement =>
+    const place = (queue: Queue<T, R>, { delayMs = 0 }: PutOptions): Placement =>
       placeByTime(queue, { dueMs: clientOf(queue).runtime.clock.nowMs() + delayMs })
     return preparePut(this, PUT_WITH_DELAY.attached, place, data, options)
   }
@@ -565,27 +482,27 @@ interface PreparedPut {
   readonly job: JobDraft
 }
 
-function preparePut<T>(
-  queue: Queue<T>,
+function preparePut<T, R>(
+  queue: Queue<T, R>,
   rule: Rule,
-  place: (queue: Queue<T>, options: PutOptions) => Placement,
+  place: (queue: Queue<T, R>, options: PutOptions) => Placement,
   data: unknown,
   given: unknown,
 ): PreparedPut {
   const [options = {}] = checks.checkArguments('attachPut', { options: rule }, [given as PutOptions | undefined])
   // The job is placed at the acknowledgement. By then the caller may have changed its options, and cannot catch an invalid one any more.
-  const { priority = 0, delayMs = 0, deduplicationKey }: PutOptions & { readonly priority?: number } = options
+  const { priority = 0, delayMs = 0 }: PutOptions & { readonly priority?: number } = options
   const fixed = { priority, delayMs }
   place(queue, fixed)
-  const job = entriesOf(queue).draftOf('attachPut', data, () => place(queue, fixed), deduplicationKey)
+  const job = entriesOf(queue).draftOf('attachPut', data, () => place(queue, fixed), options)
   return { zk: clientOf(queue), job }
 }
 
-function placeByPriority<T>(queue: Queue<T>, { priority = 0, delayMs = 0 }: PutOptions & { priority?: number } = {}): Placement {
+function placeByPriority<T, R>(queue: Queue<T, R>, { priority = 0, delayMs = 0 }: PutOptions & { priority?: number } = {}): Placement {
   return { rank: checkRank(priority, 'priority'), dueMs: delayMs > 0 ? clientOf(queue).runtime.clock.nowMs() + delayMs : 0 }
 }
 
-function placeByTime<T>(queue: Queue<T>, { dueMs }: { readonly dueMs: number }): Placement {
+function placeByTime<T, R>(queue: Queue<T, R>, { dueMs }: { readonly dueMs: number }): Placement {
   const rank = checkRank(Math.ceil(dueMs), 'dueMs')
   const nowMs = clientOf(queue).runtime.clock.nowMs()
   if (rank > 0 && rank < nowMs * DUE_SHARE_MIN) {

@@ -203,8 +203,6 @@ function partOf({ type, path }: ClaimOperation, mark: Uint8Array, acl: CreateReq
   switch (type) {
     case 'claim':
       return { op: Op.create, request: { path, data: mark, acl, flags: CreateMode.ephemeral } }
-    case 'group':
-      return { op: Op.create, request: { path, data: NO_DATA, acl, flags: CreateMode.ephemeral } }
     case 'create':
       return { op: Op.create, request: { path, data: NO_DATA, acl: OPEN_ACL, flags: CreateMode.persistent } }
     case 'delete':

@@ -1,0 +1,154 @@
+// The caller's side of `call`. The put's transaction also creates the ephemeral node `<queue>/replies/<id>`, and the transaction that ends
+// the job writes the outcome there (`reply.ts`). The caller watches that node, reads it, and deletes it.
+
+import { type Acl, decodeText, isZooKeeperError, makeUuid, type NodeValue, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
+import * as layouts from '@tskeeper/protocol/layouts'
+import { failureReasonText } from '../../argument-rules.ts'
+import { createInDirectory, nodeNameOf, readNode } from '../../nodes/directory.ts'
+import { deleteGuaranteed } from '../../nodes/protected-create.ts'
+import { recheckIntervalMs } from '../../session/background-loop.ts'
+import { settlesWithin, unlessAborted } from '../../session/cancellation.ts'
+import { retryAcrossSessions } from '../../session/retry.ts'
+import { watchValue } from '../../session/shared-watch.ts'
+import { followJob, type QueueLocation } from '../inspect/find-jobs.ts'
+import { JobWriter } from '../put/job-writer.ts'
+import type { NewJob } from '../put/new-job.ts'
+import { CallError } from './call-error.ts'
+
+/** The most reply nodes that one transaction deletes. */
+const DELETES_MAX = 64
+
+/** The reply's node once it is written, or `vanished` if the job has left the queue without writing it. */
+type Ending = NodeValue | 'vanished'
+
+export class JobCalls {
+  readonly #zk: ZooKeeper
+  readonly #queue: QueueLocation
+  readonly #acl: readonly Acl[]
+  /** The proof that this client may delete its replies. Null until the first call, and after a failure. */
+  #trial: Promise<unknown> | null = null
+  /** The reply nodes to delete at the end of this turn of the event loop. */
+  #finished: string[] = []
+
+  constructor(queue: QueueLocation, acl: readonly Acl[]) {
+    this.#zk = queue.zk
+    this.#queue = queue
+    this.#acl = acl
+  }
+
+  /** Puts the job, and waits for its result. */
+  async call<Result>(job: NewJob & { readonly reply: string }, decode: (data: Uint8Array) => Result, signal: AbortSignal): Promise<Result> {
+    this.#trial ??= this.#tryReply()
+    await unlessAborted(signal, this.#trial)
+    const jobId = nodeNameOf(job.reply)
+    const writer = JobWriter.of(this.#zk, this.#queue.path)
+    let path: string | null
+    try {
+      path = await writer.add(job, signal)
+    } catch (error) {
+      if (!isZooKeeperError(error) || !error.mayHaveBeenApplied) throw error
+      // The put's transaction may still be under way.
+      void writer.settled(job.reply).then(() => this.#delete(job.reply))
+      throw this.#givenUp(jobId, error)
+    }
+    try {
+      const ending = await this.#untilEnded(path, job.reply, signal).catch((error: unknown) => Promise.reject(this.#givenUp(jobId, error)))
+      return this.#resultOf(jobId, ending, decode)
+    } finally {
+      this.#delete(job.reply)
+    }
+  }
+
+  /** A caller that may not delete its replies would fill the servers' memory with results for as long as its session lasts. */
+  async #tryReply(): Promise<void> {
+    const zk = this.#zk
+    const { paths } = this.#queue
+    const path = paths.reply(makeUuid(zk.runtime.random))
+    const trial = () => zk.transaction().create(path, '', { mode: 'ephemeral', acl: this.#acl }).check(path, -1).delete(path).commit()
+    try {
+      await createInDirectory(zk, paths.replies, this.#acl, null, () => retryAcrossSessions(zk, null, () => expectingErrors(trial)))
+    } catch (error) {
+      this.#trial = null
+      if (!isZooKeeperError(error, 'NO_AUTH')) throw error
+      const message = `call needs the permissions create, delete and read on ${paths.replies} and its children, so it has put no job`
+      throw new ZooKeeperError('NO_AUTH', message, { path: paths.replies, cause: error })
+    }
+  }
+
+  /** `path` is null for a job that has already left the queue. */
+  async #untilEnded(path: string | null, reply: string, signal: AbortSignal): Promise<Ending> {
+    const zk = this.#zk
+    let job = path === null ? null : layouts.parseJobName(nodeNameOf(path))
+    for (;;) {
+      const watched = await unlessAborted(signal, watchValue(zk, reply, signal))
+      if (watched === null) throw new ZooKeeperError('SESSION_EXPIRED', `${reply} has ended with its session, or was deleted`)
+      if (isWritten(watched.value)) return watched.value
+      if (job === null) return 'vanished'
+      if (await settlesWithin(zk, recheckIntervalMs(zk), [watched.changed], signal)) {
+        // Usually this is the reply, and another watch would only report its deletion.
+        const node = await readNode(zk, reply, signal)
+        if (node !== null && isWritten(node)) return node
+      } else job = await this.#follow(job, signal)
+    }
+  }
+
+  /** kazoo or an operator can remove a job without a reply. Null if the job is gone. The next read then shows a reply that it has left. */
+  async #follow(job: layouts.JobName, signal: AbortSignal): Promise<layouts.JobName | null> {
+    const zk = this.#zk
+    try {
+      const stat = await retryAcrossSessions(zk, signal, () => zk.exists(this.#queue.paths.job(job.name)))
+      return stat === null ? await followJob(this.#queue, job, signal) : job
+    } catch (error) {
+      // A caller needs no permission to read jobs.
+      if (isZooKeeperError(error, 'NO_AUTH')) return job
+      throw error
+    }
+  }
+
+  #resultOf<Result>(jobId: string, ending: Ending, decode: (data: Uint8Array) => Result): Result {
+    const queue = this.#queue.path
+    const job = `the job ${jobId} of ${queue}`
+    const missing = (why: string, cause?: unknown): CallError => new CallError('NO_RESULT', `${job} ${why}`, { queue, jobId, cause })
+    if (ending === 'vanished')
+      throw missing(`has left the queue without a reply: it was deleted, or its worker may not write below ${this.#queue.paths.replies}`)
+    const reply = layouts.parseReply(ending.data)
+    if (reply === null) throw missing('has ended, but its reply was too large, or a quota or the memory was full')
+    if (reply.outcome === 'cancelled') throw new CallError('JOB_CANCELLED', `${job} was cancelled`, { queue, jobId })
+    if (reply.outcome === 'undelivered') throw missing(`is done, but its result cannot be encoded: ${decodeText(reply.content)}`)
+    if (reply.outcome === 'failed') {
+      const reason = decodeText(reply.content)
+      throw new CallError('JOB_FAILED', `${job} has failed: ${reason}`, { queue, jobId, reason })
+    }
+    try {
+      return decode(reply.content)
+    } catch (error) {
+      throw missing(`is done, but its result cannot be decoded: ${failureReasonText(error)}`, error)
+    }
+  }
+
+  #givenUp(jobId: string, error: unknown): unknown {
+    if (!isZooKeeperError(error)) return error
+    const queue = this.#queue.path
+    return new CallError(error.code, `${error.message}; the job ${jobId} may still run`, { queue, jobId, cause: error.cause })
+  }
+
+  /** No caller waits for this. If it fails, the node ends with the session. */
+  #delete(reply: string): void {
+    if (this.#finished.length === 0) this.#zk.runtime.timers.soon(() => this.#deleteFinished())
+    this.#finished.push(reply)
+  }
+
+  #deleteFinished(): void {
+    const zk = this.#zk
+    while (this.#finished.length > 0) {
+      const paths = this.#finished.splice(0, DELETES_MAX)
+      const deleting = expectingErrors(() => zk.multi(paths.map((path) => ({ type: 'delete', path }))))
+      deleting.catch(() => Promise.allSettled(paths.map((path) => deleteGuaranteed(zk, path))))
+    }
+  }
+}
+
+function isWritten({ stat }: NodeValue): boolean {
+  return stat.version > 0
+}
