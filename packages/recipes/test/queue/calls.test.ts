@@ -139,13 +139,13 @@ test.each(['put', 'acknowledgement'] as const)('a call gets its result although 
   const proxied = lengthsOf(await world.proxied(QUIET))
   const jobs: string[] = []
   await using _ = work<string>(lost === 'put' ? direct : proxied, (job) => {
-    if (job === 'second' && lost === 'acknowledgement') void world.proxy.loseReply(Opcode.multi)
+    if (job === 'second' && lost === 'acknowledgement') void world.proxy.loseReplyTo(Opcode.multi)
     return jobs.push(job)
   })
   const caller = lost === 'put' ? proxied : direct
   await caller.call('first')
   await until(async () => (await childrenOf(await world.client(), 'replies')).length === 0)
-  if (lost === 'put') void world.proxy.loseReply(Opcode.multi)
+  if (lost === 'put') void world.proxy.loseReplyTo(Opcode.multi)
   expect([await caller.call('second'), jobs]).toEqual([2, ['first', 'second']])
 })
 

@@ -169,7 +169,7 @@ test('a group goes on if its job is cancelled while the reply to its claim is lo
   await putAll(orders, 'a0')
   await (await worker.take()).acknowledge()
   const [first] = await putAll(orders, 'a1', 'a2')
-  const lost = world.proxy.loseReply(Opcode.multi).then(() => world.proxy.block())
+  const lost = world.proxy.loseReplyTo(Opcode.multi).then(() => world.proxy.block())
   const taking = worker.take()
   await lost
   await until(async () => (await orders.jobCounts()).running === 1)
