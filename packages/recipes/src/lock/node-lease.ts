@@ -11,7 +11,7 @@
 //   no reply, but the session was certainly alive at the end  kept
 //   no reply, and the session was suspect at the end          lost, unless the client is connected and gets a reply soon
 
-import { isZooKeeperError, retries, TransactionError, ZooKeeperError } from '@tskeeper/client'
+import { isZooKeeperError, retries, type TimerHandle, TransactionError, ZooKeeperError } from '@tskeeper/client'
 import * as checks from '@tskeeper/client/internal/argument-checks'
 import { withCallerFrames } from '@tskeeper/client/internal/caller-stack'
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
@@ -29,6 +29,9 @@ import { type Loss, leaseAsJson } from './lease.ts'
 /** How long a connected client waits for evidence. After a process pause, that includes the time to replace its stale connection. */
 const EVIDENCE_WAIT_MS = 2_000
 
+/** A lease watches its node from this age on. Most leases end earlier, and a watch would add a request and an event to each. */
+export const UNWATCHED_MS = 100
+
 /** A lease that is backed by one ephemeral node. */
 export class NodeLease implements InnerLease {
   readonly #node: ContenderNode
@@ -38,6 +41,8 @@ export class NodeLease implements InnerLease {
   readonly #loss = new LeaseLossSignal(this.#checkSession)
   /** Set while the lease or its verdict depends on the session's events. */
   #stopMonitoring: (() => void) | null = null
+  /** Set until the lease watches its node or ends. */
+  #watchTimer: TimerHandle | null = null
   #released: Promise<void> | null = null
   #exchanging: Promise<unknown> | null = null
   /** The holder's latest transaction that deletes the node. */
@@ -54,7 +59,15 @@ export class NodeLease implements InnerLease {
     checks.checkMethods(
       NodeLease.prototype,
       'Lease.',
-      { ...LEASE_METHOD_SIGNATURES, noteDeleted: null, deletedBy: null, exchange: null, startAudit: null, confirm: null },
+      {
+        ...LEASE_METHOD_SIGNATURES,
+        watchNow: null,
+        noteDeleted: null,
+        deletedBy: null,
+        exchange: null,
+        startAudit: null,
+        confirm: null,
+      },
       (self) => self.#node.zk,
     )
   }
@@ -69,8 +82,7 @@ export class NodeLease implements InnerLease {
     this.#fencingToken = fencingToken
     this.#updateMonitoring()
     this.#noteSessionStatus()
-    if (node.changed) void node.changed.then(() => this.#guardSoon())
-    else this.#guardSoon()
+    if (!this.#loss.hasEnded) this.#watchWhenOld()
   }
 
   get path(): string {
@@ -109,6 +121,13 @@ export class NodeLease implements InnerLease {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.release()
+  }
+
+  /** Watches the node from now on, whatever the lease's age. Does nothing if the lease is over or watches already. */
+  watchNow(): void {
+    if (this.#watchTimer === null) return
+    this.#cancelWatchTimer()
+    if (!this.isOver) this.#guard().catch((error: unknown) => this.#lose(asLoss(error, this.path)))
   }
 
   /** Records that the node is gone, so that `release` does not delete a newer node at the same path. */
@@ -171,6 +190,7 @@ export class NodeLease implements InnerLease {
   // ---- the session
 
   #updateMonitoring(): void {
+    if (this.#loss.hasEnded) this.#cancelWatchTimer()
     if (!this.#loss.hasEnded || this.#stopAuditing !== null)
       this.#stopMonitoring ??= hooksOf(this.#node.zk).onSessionChange(this.#checkSession)
     else if (this.#stopMonitoring !== null) {
@@ -192,12 +212,15 @@ export class NodeLease implements InnerLease {
 
   // ---- the node
 
-  /** Waits for the end of this event loop turn, when requests are sent anyway. A lease that is released by then needs no watch. */
-  #guardSoon(): void {
-    if (this.#loss.hasEnded) return
-    this.#node.zk.runtime.timers.soon(() => {
-      if (!this.isOver) this.#guard().catch((error: unknown) => this.#lose(asLoss(error, this.path)))
-    })
+  #watchWhenOld(): void {
+    const { zk, grantedAtMs } = this.#node
+    const ageMs = grantedAtMs === undefined ? 0 : zk.runtime.clock.monotonicMs() - grantedAtMs
+    this.#watchTimer = zk.runtime.timers.after(Math.max(0, Math.ceil(UNWATCHED_MS - ageMs)), () => this.watchNow())
+  }
+
+  #cancelWatchTimer(): void {
+    this.#watchTimer?.cancel()
+    this.#watchTimer = null
   }
 
   /** Watches the node, because an operator may delete it. */

@@ -55,6 +55,8 @@ export interface ContenderNode {
   readonly sessionId: bigint
   /** The zxid of the node's creation. It is greater than those of all earlier nodes. */
   readonly czxid: bigint
+  /** When the node was granted, by the monotonic clock, if its lease is created later. The lease's age counts from then. */
+  readonly grantedAtMs?: number
   /** The child list that `joinWaitQueue` got with the create, until `findBlockingNode` uses it. Empty after a failure. */
   listing?: readonly string[] | null
   /** Until it resolves, another watch covers the node's deletion, and its lease needs none of its own. */
