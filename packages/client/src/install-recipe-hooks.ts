@@ -1,4 +1,4 @@
-import { CreateMode, Op } from '@tskeeper/protocol'
+import { CreateMode } from '@tskeeper/protocol'
 import { NO_BYTES } from '@tskeeper/protocol/basics'
 import { QUEUE_BYTES_MAX } from '@tskeeper/protocol/queues'
 import { prepareCreateRequest } from './calls/create.ts'
@@ -7,7 +7,8 @@ import { ProtectedCreate } from './calls/protected-create.ts'
 import { remainingQuota } from './calls/remaining-quota.ts'
 import type { Chroot } from './chroot.ts'
 import { type RequestOptions, WRITE_GUARD_OPTION } from './connection/request.ts'
-import { claimJobs, claimOps, deleteAll, readQueue } from './operations/queue-operations.ts'
+import { prepareMultiOpWithValidPath } from './operations/prepare-multi.ts'
+import { claimJobs, claimOps, endJobs, readQueue } from './operations/queue-operations.ts'
 import { getChildren } from './operations/read-operations.ts'
 import { removeWatches } from './operations/watch-operations.ts'
 import { createContainer, deleteNode } from './operations/write-operations.ts'
@@ -78,9 +79,9 @@ export function installRecipeHooks(client: object, session: Session, chroot: Chr
       return session.request(readQueue, entries, chroot.toServer(entries), body) as Promise<QueueReading<Answer>>
     },
     claimJobs: (entries, request, acl) => session.request(claimJobs, null, '', claimOps(chroot.path, entries, request, acl)),
-    deleteAll: (paths, guard) => {
-      const ops = paths.map((path) => ({ op: Op.delete, path, serverPath: chroot.toServer(path), version: -1 }))
-      return session.request(deleteAll, null, '', ops, null, hooks.guard(guard))
+    endJobs: async (operations, guard) => {
+      const ops = operations.map((operation) => prepareMultiOpWithValidPath(operation, chroot))
+      await session.request(endJobs, null, '', ops, null, hooks.guard(guard))
     },
     listenInWaitQueue: (path, wake) => {
       const serverPath = chroot.toServer(path)

@@ -4,7 +4,7 @@ import type { Acl } from '@tskeeper/protocol'
 import type { ClaimRequest, JobQuery, Look, QueueReply } from '@tskeeper/protocol/queues'
 import type { DataInput } from './data-encoding.ts'
 import type { ZooKeeperError } from './errors.ts'
-import type { OperationOptions } from './options.ts'
+import type { OperationOptions, TransactionOperation } from './options.ts'
 import type { AclValue, CreatedNode } from './results.ts'
 import type { Stat } from './stat.ts'
 import type { Waker } from './watch/waker.ts'
@@ -97,8 +97,8 @@ export type QueueReading<Answer> = { readonly reply: QueueReply<Answer>; readonl
 interface QueueRequests {
   readQueue<Answer>(entries: string, read: JobQuery | Look): Promise<QueueReading<Answer>>
   claimJobs(entries: string, request: ClaimRequest, acl: readonly Acl[]): Promise<Grant>
-  /** Deletes jobs and their claims in one transaction. */
-  deleteAll(paths: readonly string[], guard: WriteGuard): Promise<void>
+  /** A transaction whose paths are known to be valid, and whose results nobody needs. */
+  endJobs(operations: readonly TransactionOperation[], guard: WriteGuard): Promise<void>
   /**
    * Calls `wake` once, when the member wakes this client's place in the line at `path`, or the connection ends. The returned function
    * cancels that, and with `isLeaving` also tells the member.

@@ -10,7 +10,7 @@ export const CHECK_STAT = 504
  */
 export const CHECK_STAT_PROBE_VERSION = -504
 
-/** The property of a client's `check` operation that holds its `ExpectedStat`. Only tskeeper's own commands use it. */
+/** The property of a client's `check` operation that holds its `ExpectedStat`. Only tskeeper's own commands and queues use it. */
 export const EXPECTED_STAT: unique symbol = Symbol.for('tskeeper.client.expectedStat')
 
 /** The Stat fields that `CHECK_STAT` expects. Absent fields are not compared. */

@@ -25,9 +25,14 @@ export function prepareMultiReadOps(operations: readonly ReadOperation[], chroot
 }
 
 function planMultiOp(operation: TransactionOperation, chroot: Chroot): MultiOp {
+  if (operation.type !== 'create') checkPath(operation.path)
+  return prepareMultiOpWithValidPath(operation, chroot)
+}
+
+/** Checks only a create. */
+export function prepareMultiOpWithValidPath(operation: TransactionOperation, chroot: Chroot): MultiOp {
   const { path } = operation
   if (operation.type === 'create') return planCreateOp(operation, chroot)
-  checkPath(path)
   const serverPath = chroot.toServer(path)
   switch (operation.type) {
     case 'set':

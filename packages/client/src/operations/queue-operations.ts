@@ -81,8 +81,8 @@ export const claimJobs: Operation<readonly MultiOp[], Grant> = {
   },
 }
 
-/** A transaction of deletes, whose results say nothing unless it fails. */
-export const deleteAll: Operation<readonly MultiOp[], void> = {
+/** A transaction whose results are decoded only if it fails. */
+export const endJobs: Operation<readonly MultiOp[], void> = {
   ...MULTI,
   decode: (input, request) => {
     if (input.view.getInt32(input.position) === Op.error) multi.decode(input, request)

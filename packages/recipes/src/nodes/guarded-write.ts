@@ -13,6 +13,8 @@ export interface EphemeralNodeIdentity {
   readonly sessionId: bigint
   /** The node's creation zxid. Needed if the same session may create the path again. */
   readonly czxid?: bigint | undefined
+  /** Whether the node may have been replaced unnoticed, so that even a first attempt must read it. */
+  readonly mayBeReplaced?: boolean
 }
 
 /** A retryable write to an ephemeral node of this client. It avoids writing to a newer node at the same path. */
@@ -23,7 +25,7 @@ export class GuardedEphemeralWrite {
 
   /** Only a first attempt may skip the read of the node. */
   constructor(zk: ZooKeeper, node: EphemeralNodeIdentity, isFirst = true) {
-    this.#isFirst = isFirst
+    this.#isFirst = isFirst && node.mayBeReplaced !== true
     this.#zk = zk
     this.#node = node
   }

@@ -6,7 +6,13 @@ import * as layouts from '@tskeeper/protocol/layouts'
 import { copiedDataRule } from '../argument-rules.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { validateRecipePath } from '../nodes/directory.ts'
-import { type WaitOptions, withCancellation, withRecipeTimeout } from '../session/cancellation.ts'
+import {
+  cancellationOf,
+  type WaitOptions,
+  withCancellation,
+  withDefaultDeadline,
+  withRecipeTimeout,
+} from '../session/cancellation.ts'
 import { type Codec, encodeForWrite } from '../value/codec.ts'
 import type { QueueListing } from './fallback/backlog-cache.ts'
 import { ClaimTransactions } from './fallback/claim-transactions.ts'
@@ -140,7 +146,7 @@ export class JobQueue<T = NoCodec> {
   /** Checks and encodes a job, whose type depends on the codec. `call` names the method in errors. `place` is called at each stamp. */
   draftOf(call: string, job: unknown, place: () => Placement, deduplicationKey: string | undefined): JobDraft {
     const encoded = this.#codec === undefined ? job : encodeForWrite(this.#codec, job as T)
-    const [data] = checks.checkArguments(call, { data: copiedDataRule }, [encoded as DataInput])
+    const data = checkedData(call, encoded)
     const key = deduplicationKey === undefined ? null : layouts.keyPrefix(deduplicationKey)
     const acl = this.#acl
     const stamp = (): NewJob => {
@@ -153,9 +159,9 @@ export class JobQueue<T = NoCodec> {
 
   async put(call: string, job: unknown, placement: Placement, options: PutOptions | undefined): Promise<string | null> {
     const newJob = this.draftOf(call, job, () => placement, options?.deduplicationKey).stamp()
-    return await withRecipeTimeout(this.zk, `putting into ${this.path}`, options, (signal) =>
-      JobWriter.of(this.zk, this.path).add(newJob, signal),
-    )
+    // Most puts cannot be cancelled, and a signal would cost more than the rest of the call.
+    using cancellation = cancellationOf(this.zk, `putting into ${this.path}`, withDefaultDeadline(this.zk, options))
+    return await JobWriter.of(this.zk, this.path).add(newJob, cancellation?.signal ?? null)
   }
 
   cancel(jobs: JobSelector, options: CancelOptions | undefined): Promise<boolean> {
@@ -216,4 +222,14 @@ export class JobQueue<T = NoCodec> {
   dueMs(entry: layouts.JobName): number {
     return layouts.dueMs(entry, this.isRankTime)
   }
+}
+
+/** By the name of the method. Building a validator costs more than using it. */
+const dataValidators = new Map<string, ReturnType<typeof checks.validatorOf>>()
+
+function checkedData(call: string, data: unknown): DataInput {
+  const validate = dataValidators.getOrInsertComputed(call, () => checks.validatorOf(call, { data: copiedDataRule }))
+  const values = [data]
+  validate(values, null)
+  return values[0] as DataInput
 }

@@ -101,6 +101,11 @@ export async function quotaErrorForPut(zk: ZooKeeper, queue: string, capacity: n
   return withQuotaAdvice(error, queue, 'add an entry')
 }
 
+/** Whether `admitAttachedPuts` has just found the queue without a quota. */
+export function isKnownToHaveNoQuota(zk: ZooKeeper, queue: string): boolean {
+  return zk.runtime.clock.monotonicMs() < ClientState.of(zk).queueAt(zk.chroot + queue).unlimitedUntilMs
+}
+
 /**
  * Rejects if `count` puts that commit with a job of `source` would use the reserve of `target`. Dispose of the result after the commit.
  * Under a quota it calls `makeReceipt`, because clients that race can still use up the reserve.
@@ -113,9 +118,9 @@ export async function admitAttachedPuts(
   acl: readonly Acl[],
   makeReceipt: () => Promise<unknown>,
 ): Promise<Disposable | null> {
+  if (isKnownToHaveNoQuota(zk, target)) return null
   const known = new QueueHome(zk, target).shared
   const nowMs = zk.runtime.clock.monotonicMs()
-  if (nowMs < known.unlimitedUntilMs) return null
   // The servers count only applied nodes, so count this client's other acknowledgements, too.
   const othersCount = known.attachedPutCount
   known.attachedPutCount += count

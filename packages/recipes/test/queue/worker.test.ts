@@ -565,11 +565,11 @@ test.each([false, true])(
     for (const job of 'abc') await queue.put(job)
     const entries = [await queue.take(), await queue.take(), await queue.take()]
     const hooks = hooksOf(zk)
-    const deleteAll = hooks.deleteAll.bind(hooks)
+    const endJobs = hooks.endJobs.bind(hooks)
     let successor: Promise<TakenEntry> | undefined
     // The rival claims the entry while the refusal of the shared transaction is on its way.
-    vi.spyOn(hooks, 'deleteAll').mockImplementationOnce((...args) =>
-      deleteAll(...args).catch(async (refusal: unknown) => {
+    vi.spyOn(hooks, 'endJobs').mockImplementationOnce((...args) =>
+      endJobs(...args).catch(async (refusal: unknown) => {
         await (successor = rival.take())
         if (closes) await zk.close()
         throw refusal
@@ -709,7 +709,7 @@ fallbackTest('a busy consumer reads a long queue ahead of its acknowledgements, 
   const queue = new FifoQueue(zk, PATH, TEXT)
   await Promise.all(Array.from({ length: 150 }, () => queue.put('job')))
   const reads = vi.spyOn(zk, 'exists')
-  const writes = vi.spyOn(hooksOf(zk), 'deleteAll')
+  const writes = vi.spyOn(hooksOf(zk), 'endJobs')
   const stop = new AbortController()
   let count = 0
   const handler = async (): Promise<void> => {

@@ -1,8 +1,9 @@
-// The puts and operations that commit with a job's acknowledgement. They follow the job's own deletes in a transaction of their own:
+// The puts and operations that commit with a job's acknowledgement. They follow the job's own operations:
 //
-//   delete claim | delete job | directories | puts and operations, in the order of their calls | fences of targets with keys | markers
+//   the job's own | directories | puts and operations, in the order of their calls | fences of targets with keys | markers
 //
-// So the index of a failed operation tells a lost claim from a refused write, and a job may put its own key again.
+// So the index of a failed operation tells a lost claim from a refused write, and a job may put its own key again. Only a few small puts
+// may first try a transaction with other jobs.
 //
 // A target's directories are normally created beforehand. If the servers have no room for that, the transaction creates them, because our
 // leader admits the containers of a job's end at a full quota. Other servers refuse that, too, and the job is postponed.
@@ -22,7 +23,7 @@ import { ensureDirectory, parentPathOf, rootClientOf } from '../../nodes/directo
 import { isQuotaOrMemoryError } from '../../session/retry.ts'
 import { ClientState } from '../queue-home.ts'
 import { QueuePaths } from '../queue-paths.ts'
-import { admitAttachedPuts } from '../quota-reserve.ts'
+import { admitAttachedPuts, isKnownToHaveNoQuota } from '../quota-reserve.ts'
 import { LOSSES_MAX, SMALL_DATA_BYTES } from './batch-write.ts'
 import { LOOKUP_BY_LEADER } from './job-keys.ts'
 import { JobWriter } from './job-writer.ts'
@@ -82,6 +83,8 @@ type Outcome = 'committed' | 'again' | Failure
 type State =
   { readonly kind: 'open' | 'committing' | 'committed' } | { readonly kind: 'failed'; readonly refusal: Refusal | null }
 
+/** The most puts of a job that share a transaction with other jobs. */
+const SHARED_PUTS_MAX = 16
 /** Caps the backoff after a lost race, because a client that waits longer keeps losing. */
 const RACES_COUNTED_MAX = 3
 /** How often a target's directory or receipt is made again for one acknowledgement. */
@@ -113,6 +116,18 @@ export class AttachedWrites {
   /** Why the last commit has failed, if it was not for the job's own nodes or for the connection. */
   get refusal(): Refusal | null {
     return this.#state.kind === 'failed' ? this.#state.refusal : null
+  }
+
+  get hasKeys(): boolean {
+    return this.#keyed.size > 0
+  }
+
+  /** The operations, if all writes are small puts that need no lookup of a key or of a quota. Otherwise null. */
+  sharedOperations(): TransactionOperation[] | null {
+    const puts = this.#writes
+    if (this.hasKeys || puts.length > SHARED_PUTS_MAX || !puts.every(isPut) || this.#dataSize > SMALL_DATA_BYTES) return null
+    if (!puts.every(({ queue }) => isKnownToHaveNoQuota(this.#zk, queue))) return null
+    return puts.map(({ queue, job }) => creationOf(entriesOf(queue), job.stamp()))
   }
 
   add(writes: readonly Write[]): void {
@@ -331,11 +346,15 @@ export class AttachedWrites {
     return count > MISSES_MAX
   }
 
-  /** Counts a lost connection. A server that reports no request limit drops the connection at a longer write, each time. */
-  #mayBeTooLarge(): boolean {
+  get #dataSize(): number {
     let size = 0
     for (const write of this.#writes) size += Object(isPut(write) ? write.job : write).data?.length ?? 0
-    if (size <= SMALL_DATA_BYTES || hooksOf(this.#zk).knowsRequestLimit()) return false
+    return size
+  }
+
+  /** Counts a lost connection. A server that reports no request limit drops the connection at a longer write, each time. */
+  #mayBeTooLarge(): boolean {
+    if (this.#dataSize <= SMALL_DATA_BYTES || hooksOf(this.#zk).knowsRequestLimit()) return false
     this.#lossCount += 1
     return this.#lossCount >= LOSSES_MAX
   }

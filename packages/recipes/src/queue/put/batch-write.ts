@@ -103,7 +103,7 @@ export class BatchWrite {
   }
 
   get #isUnwanted(): boolean {
-    return this.#batch.every((job) => job.signal.aborted)
+    return this.#batch.every((job) => job.signal?.aborted)
   }
 
   #sendIfWanted(attempt: Attempt, waiter: Waiter | null, failures: number): Paths | Promise<Paths | null> {

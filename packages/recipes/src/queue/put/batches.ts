@@ -5,8 +5,8 @@ import type { NewJob } from './new-job.ts'
 
 /** A job whose `put` has not settled yet. */
 export interface PendingJob extends NewJob {
-  /** Aborted when the caller cancels. */
-  readonly signal: AbortSignal
+  /** Aborted when the caller cancels. Null if it cannot. */
+  readonly signal: AbortSignal | null
   /** Gets the job's path, or null if the reply was lost and the job was already consumed. */
   readonly resolve: (path: string | null) => void
   readonly reject: (error: unknown) => void

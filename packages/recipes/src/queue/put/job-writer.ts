@@ -1,10 +1,11 @@
-// Adds one client's jobs to a queue, in the order of their puts. The receipt allows only one transaction at a time, so jobs that are put
-// meanwhile are batched into the next one.
+// Adds one client's jobs to a queue, in the order of their puts. The puts of one turn of the event loop share a transaction. The receipt
+// allows only one at a time, so jobs that are put meanwhile are batched into the next one.
 
 import { isZooKeeperError, type Stat, type ZooKeeper } from '@tskeeper/client'
 import { rootClientOf } from '../../nodes/directory.ts'
 import { EventLoopTurn, unlessAborted } from '../../session/cancellation.ts'
 import { markMaybeApplied } from '../../session/write-outcome-tracker.ts'
+import { sendAtEndOfTurn } from '../end-of-turn.ts'
 import { BACKLOG_TESTED_MAX, warnIfQueueTooLong } from '../fallback/backlog-cache.ts'
 import { QueueExtension } from '../queue-extension.ts'
 import { QueueHome } from '../queue-home.ts'
@@ -80,17 +81,18 @@ export class JobWriter implements Target {
    * `mayHaveBeenApplied` if the reply was lost with the session and the job is missing, or if the signal is aborted while the
    * transaction is in flight.
    */
-  async add(job: NewJob, signal: AbortSignal): Promise<string | null> {
-    signal.throwIfAborted()
+  async add(job: NewJob, signal: AbortSignal | null): Promise<string | null> {
+    signal?.throwIfAborted()
     const { promise: adding, resolve, reject } = Promise.withResolvers<string | null>()
-    const pending: PendingJob = { ...job, signal, resolve, reject }
+    const { prefix, dueMs, key, data, acl } = job
+    const pending: PendingJob = { prefix, dueMs, key, data, acl, signal, resolve, reject }
     this.#pending.add(pending)
-    if (job.key !== null) this.#trackKey(job.key, adding)
-    if (!this.#isWriting) void this.#writePending()
+    if (key !== null) this.#trackKey(key, adding)
+    if (!this.#isWriting) this.#writeSoon()
     try {
       return await unlessAborted(signal, adding)
     } catch (error) {
-      if (!signal.aborted) throw error
+      if (!signal?.aborted) throw error
       const wasWaiting = this.#pending.delete(pending)
       if (!wasWaiting) throw markMaybeApplied(error, this.entries)
       resolve(null)
@@ -123,24 +125,31 @@ export class JobWriter implements Target {
     return (this.#capacity ?? 0) < NEAR_QUOTA
   }
 
-  /** Writes the pending jobs in batches. Never rejects: each job's outcome goes to its own promise. */
-  async #writePending(): Promise<void> {
+  #writeSoon(): void {
     this.#isWriting = true
-    while (this.#pending.size > 0) {
-      // A put that a handler leaves behind must follow the acknowledgement of its job, which may have the same key.
-      if (this.#keyed.size > 0) await new EventLoopTurn(this.zk).next
-      const countMax = Math.min(this.#pending.size, BATCH_JOBS_MAX)
-      const reading = remainingNodeQuota(this.zk, this.#path)
-      if (this.#isNearQuota) this.#capacity = await reading
-      const capacity = this.#capacity
-      const spare = nodeQuotaAboveReserve(capacity)
-      const refusal = capacity !== null && spare < 0 ? await this.#quotaError(capacity) : null
-      const share = Math.max(1, Math.floor(spare / PRODUCERS_MAX))
-      const count = refusal === null ? Math.min(countMax, share) : countMax
-      await this.#settle(takeBatch(this.#pending, count), refusal)
-      this.#capacity = await reading
-    }
-    this.#isWriting = false
+    sendAtEndOfTurn(this.zk, () => void this.#writePending())
+  }
+
+  /** Never rejects: each job's outcome goes to its own promise. */
+  async #writePending(): Promise<void> {
+    if (this.#pending.size > 0) await this.#writeBatch()
+    if (this.#pending.size > 0) this.#writeSoon()
+    else this.#isWriting = false
+  }
+
+  async #writeBatch(): Promise<void> {
+    // A put that a handler leaves behind must follow the acknowledgement of its job, which may have the same key.
+    if (this.#keyed.size > 0) await new EventLoopTurn(this.zk).next
+    const countMax = Math.min(this.#pending.size, BATCH_JOBS_MAX)
+    const reading = remainingNodeQuota(this.zk, this.#path)
+    if (this.#isNearQuota) this.#capacity = await reading
+    const capacity = this.#capacity
+    const spare = nodeQuotaAboveReserve(capacity)
+    const refusal = capacity !== null && spare < 0 ? await this.#quotaError(capacity) : null
+    const share = Math.max(1, Math.floor(spare / PRODUCERS_MAX))
+    const count = refusal === null ? Math.min(countMax, share) : countMax
+    await this.#settle(takeBatch(this.#pending, count), refusal)
+    this.#capacity = await reading
   }
 
   /** Settles each put of the batch. With a `refusal`, it adds no job. Never rejects. */

@@ -1,19 +1,21 @@
-// Lets the acknowledgements of jobs that end at the same moment share a transaction, which costs the client and the servers less.
+// Lets the acknowledgements of jobs that end in one turn of the event loop share a transaction, which costs the client and the servers less.
 //
-// No acknowledgement waits for a job: the transaction is sent after the microtasks that are already queued, and before the client's next
-// request. None depends on another claim: if the transaction fails, or the client closes before the reply, each is repeated alone.
+// No acknowledgement waits for a job: the transaction is sent at the end of the turn, or before the client's next request. None depends on
+// another job: if the transaction fails, or the client closes before the reply, each is repeated alone.
 
-import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { type TransactionOperation, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
+import { sendAtEndOfTurn } from '../end-of-turn.ts'
 
-/** The most characters in the paths of one transaction, far below the servers' request size limit. */
-const PATH_LENGTH_MAX = 16 * 1024
+/** The most characters in the paths and data of one transaction, far below the servers' request size limit. */
+const LENGTH_MAX = 24 * 1024
 
-interface Batch extends PromiseWithResolvers<void> {
-  readonly paths: string[]
+interface Batch {
+  readonly outcome: PromiseWithResolvers<void>
+  readonly operations: TransactionOperation[]
   readonly repeats: (() => unknown)[]
-  pathLength: number
-  readonly withdraw: () => void
+  length: number
+  readonly sendNow: () => void
 }
 
 export class Acknowledgements {
@@ -25,42 +27,43 @@ export class Acknowledgements {
   }
 
   /**
-   * Makes the first attempt to delete a claim and its job, for a client that is connected. If the result rejects, the caller repeats its
-   * own deletes. `repeat` does that early, before the client closes.
+   * Makes the first attempt at one job's operations, for a client that is connected. If the result rejects, the caller repeats them
+   * alone. `repeat` does that early, before the client closes.
    */
-  commit(claim: string, entry: string, repeat: () => unknown): Promise<void> {
-    const length = 2 * this.#zk.chroot.length + claim.length + entry.length
-    if (this.#open !== null && this.#open.pathLength + length > PATH_LENGTH_MAX) this.#send()
-    if (this.#open === null) {
-      const send = (): void => this.#send()
-      this.#open = {
-        ...Promise.withResolvers(),
-        paths: [],
-        repeats: [],
-        pathLength: 0,
-        withdraw: hooksOf(this.#zk).defer(send),
-      }
-      void Promise.resolve().then(send)
-    }
-    const batch = this.#open
-    batch.paths.push(claim, entry)
+  commit(operations: readonly TransactionOperation[], repeat: () => unknown): Promise<void> {
+    const length = this.#lengthOf(operations)
+    if (this.#open !== null && this.#open.length + length > LENGTH_MAX) this.#open.sendNow()
+    const batch = (this.#open ??= this.#newBatch())
+    batch.operations.push(...operations)
     batch.repeats.push(repeat)
-    batch.pathLength += length
-    return batch.promise
+    batch.length += length
+    return batch.outcome.promise
   }
 
-  #send(): void {
-    if (this.#open === null) return
+  #lengthOf(operations: readonly TransactionOperation[]): number {
+    let length = operations.length * this.#zk.chroot.length
+    for (const operation of operations) {
+      length += operation.path.length
+      if (operation.type === 'create') length += operation.data?.length ?? 0
+    }
+    return length
+  }
+
+  #newBatch(): Batch {
+    const sendNow = sendAtEndOfTurn(this.#zk, () => this.#send(batch))
+    const batch: Batch = { outcome: Promise.withResolvers(), operations: [], repeats: [], length: 0, sendNow }
+    return batch
+  }
+
+  #send({ outcome, operations, repeats }: Batch): void {
     const hooks = hooksOf(this.#zk)
-    const { paths, repeats, withdraw, resolve, reject } = this.#open
-    const path = paths[0] ?? ''
+    const path = operations[0]?.path ?? ''
     this.#open = null
-    withdraw()
     // A guard checks only one node. So after a reconnect, each acknowledgement is repeated by its caller, under its own guard.
     const refusal = (): ZooKeeperError =>
       new ZooKeeperError('CONNECTION_LOSS', 'the connection was lost during an acknowledgement', { mayHaveBeenApplied: true })
-    const committing = hooks.deleteAll(paths, { path, isTrusted: true, refusal })
-    committing.then(resolve, reject)
+    const committing = hooks.endJobs(operations, { path, isTrusted: true, refusal })
+    committing.then(outcome.resolve, outcome.reject)
     if (repeats.length < 2) return
     // If the shared transaction succeeds, these find no claims and change nothing.
     const onClose = (): void => void Promise.allSettled(repeats.map((repeat) => repeat()))

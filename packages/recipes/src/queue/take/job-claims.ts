@@ -17,7 +17,7 @@ import { type WatchedValue, watchValue } from '../../session/shared-watch.ts'
 import type { ContenderNode } from '../../wait-queue/contender-node.ts'
 import { failureReasonPath, readFailure } from '../failure-reasons.ts'
 import { countJobAttempt } from './attempts.ts'
-import { Claim } from './claim.ts'
+import { Claim, type Origin } from './claim.ts'
 import type { SourceQueue } from './source-queue.ts'
 import { logFieldsOf, TakenEntry } from './taken-entry.ts'
 
@@ -97,7 +97,7 @@ export class JobClaims {
       }
     }
     if (jobs.length === 0 && errors.length > 0) throw errors[0]
-    // Requests are sent at the end of this turn anyway, and a job that has ended by then needs no watch.
+    // Requests are sent at the end of this turn anyway, and a job that has ended by then needs no lease.
     if (jobs.length > 0) this.#zk.runtime.timers.soon(() => jobs.forEach((job) => job.claim.watch()))
     return { jobs, wonCount: jobs.length + spentCount }
   }
@@ -146,7 +146,7 @@ export class JobClaims {
       if (own === null) continue
       const { ephemeralOwner, czxid } = own.value.stat
       const isWatched = own !== first || index === 0
-      const claim = this.#claimOf(candidate, ephemeralOwner, czxid, isWatched ? own.changed : null)
+      const claim = this.#claimOf(candidate, ephemeralOwner, czxid, { proof: 'watch', changed: isWatched ? own.changed : null })
       const filling = this.#fill(candidate, claim, jobs[index] as JobRead, isCounted)
       if (filling !== null) pending.push(filling)
     }
@@ -155,7 +155,7 @@ export class JobClaims {
 
   /** Like `hold`, for a job that the member has sent along. Returns a promise only if that needs further requests. It never rejects. */
   holdSent(candidate: Candidate, job: HeldJob, sessionId: bigint, isCounted: boolean): Promise<void> | null {
-    const claim = this.#claimOf(candidate, sessionId, job.czxid, null)
+    const claim = this.#claimOf(candidate, sessionId, job.czxid, { proof: 'check', extension: this.#queue.extension })
     return this.#fill(candidate, claim, { status: 'fulfilled', value: job }, isCounted)
   }
 
@@ -189,8 +189,10 @@ export class JobClaims {
     return layouts.parseClaimText(decodeText(watched.value.data)).mark === mark ? watched : null
   }
 
-  #claimOf({ claimPath, name }: Candidate, sessionId: bigint, czxid: bigint, changed: Promise<void> | null): Claim {
-    return new Claim({ zk: this.#zk, path: claimPath, name: name.name, options: this.#nodeOptions, sessionId, czxid, changed })
+  #claimOf({ claimPath, name }: Candidate, sessionId: bigint, czxid: bigint, origin: Origin): Claim {
+    const zk = this.#zk
+    const grantedAtMs = zk.runtime.clock.monotonicMs()
+    return new Claim({ zk, path: claimPath, name: name.name, options: this.#nodeOptions, sessionId, czxid, grantedAtMs }, origin)
   }
 
   /** Gives a claimed candidate its outcome. Returns a promise only if that needs further requests. It never rejects. */
@@ -226,7 +228,7 @@ export class JobClaims {
       await job.fail({ reason })
       logger.error(`the job ${path} has moved to ${this.#queue.home.paths.failed.queue}, because ${reason}`, logFieldsOf(path))
     } catch (error) {
-      if (job.signal.aborted) return await job.release()
+      if (job.signal.aborted || isSessionExpiredError(error)) return await job.release()
       logger.error(`the job ${path} keeps failing but could not be moved, and is skipped`, logFieldsOf(path, error))
       // Only a quota or memory error passes by itself. Retries after the others would use up the queue's rate.
       await this.skip(job, isQuotaOrMemoryError(error) ? handlerBackoffMs(this.#zk, job.attempt) : Number.POSITIVE_INFINITY)

@@ -1,5 +1,9 @@
 // The transaction that ends an attempt. It deletes the claim and the job. An acknowledgement adds its attached writes. A retry, a failure
 // or a requeue *moves* the job: it also creates a successor with the job's data and ACL.
+//
+//   check of the claim | delete claim | delete job | successor and reasons, or attached writes
+//
+// `claim.ts` says when there is a check. The two deletes must be the first ones, because the leader knows a job's end by them.
 
 import {
   type Acl,
@@ -20,7 +24,7 @@ import { WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
 import { maybeSweepFailureReasons } from '../failure-reasons.ts'
 import type { AttachedWrites } from '../put/attached-writes.ts'
 import { hasQuotaForFailureReason, withFreedQuota } from '../quota-reserve.ts'
-import type { Claim } from './claim.ts'
+import { type Claim, isCheckFailed, isCheckRefused, type Proof } from './claim.ts'
 import type { SourceQueue } from './source-queue.ts'
 
 /** The node that replaces a job after `retry`, `fail` or `requeue`. */
@@ -31,7 +35,7 @@ export interface Successor {
   readonly reason?: { readonly path: string; readonly text: string }
 }
 
-interface EndingJob {
+export interface EndingJob {
   readonly path: string
   readonly claim: Claim
   /** For a job of the queue `failed`, the node with its reason. Null if it has none. */
@@ -50,24 +54,41 @@ export function endJob(queue: SourceQueue, job: EndingJob, shared: SharedAttempt
   return WriteOutcomeTracker.reported(job.path, (changes) => new JobEnd(queue, job, shared, changes).run())
 }
 
+/** The operations of a job's end if they may share a transaction with those of other jobs. Otherwise null. */
+export function sharedEndOf(job: EndingJob): TransactionOperation[] | null {
+  const { claim, successor, reasonPath, attached } = job
+  if (successor !== null || reasonPath !== null || claim.proof === 'read') return null
+  if (claim.node.zk.state !== 'connected' || claim.isOver) return null
+  if (attached === null) return ownOperationsOf(job, claim.proof)
+  const puts = attached.sharedOperations()
+  return puts && [...ownOperationsOf(job, claim.proof), ...puts]
+}
+
+/** The operations with which every end begins, shared or alone. */
+function ownOperationsOf({ claim, path }: EndingJob, proof: Proof): TransactionOperation[] {
+  const operations = claim.deletion(proof)
+  operations.push({ type: 'delete', path })
+  return operations
+}
+
 class JobEnd {
   readonly #zk: ZooKeeper
   readonly #queue: SourceQueue
   readonly #job: EndingJob
   readonly #changes: WriteOutcomeTracker
-  readonly #guard: GuardedEphemeralWrite
+  /** Whether a try has been sent, shared or alone. Every later one reads the claim first. */
+  #hasTried: boolean
   /** Whether a transaction whose reply was lost may have ended the job. */
   #isInDoubt: boolean
   /** Whether the transaction creates or deletes the nodes of reasons. They are given up before anything else is. */
   #includesReasons = false
 
   constructor(queue: SourceQueue, job: EndingJob, shared: SharedAttempt, changes: WriteOutcomeTracker) {
-    const { path, sessionId, czxid } = job.claim.node
     this.#zk = queue.home.zk
     this.#queue = queue
     this.#job = job
     this.#changes = changes
-    this.#guard = new GuardedEphemeralWrite(this.#zk, { path, sessionId, czxid }, shared === 'none')
+    this.#hasTried = shared !== 'none'
     this.#isInDoubt = shared === 'in doubt'
   }
 
@@ -112,27 +133,44 @@ class JobEnd {
   }
 
   async #commit(): Promise<void> {
+    const { claim, attached } = this.#job
+    // The leader looks keys up only in a transaction of ordinary operations, which the check is not.
+    if (attached?.hasKeys) claim.giveUpCheck()
+    const { proof } = claim
+    try {
+      await this.#commitWith(proof)
+    } catch (error) {
+      if (proof !== 'check' || !isCheckRefused(error)) throw error
+      claim.giveUpCheck()
+      await this.#commitWith(claim.proof)
+    }
+  }
+
+  async #commitWith(proof: Proof): Promise<void> {
     const { path, claim, successor, reasonPath, attached } = this.#job
     claim.throwIfGone()
-    const operations: TransactionOperation[] = [
-      { type: 'delete', path: claim.node.path },
-      { type: 'delete', path },
-    ]
+    const operations = ownOperationsOf(this.#job, proof)
     if (successor !== null) operations.push(...(await this.#creationsOf(successor)))
     const staysInQueue = successor !== null && parentPathOf(successor.path) === parentPathOf(path)
     if (this.#includesReasons && reasonPath !== null && !staysInQueue) operations.push({ type: 'delete', path: reasonPath })
-    if (attached === null) await this.#send(operations)
-    else await attached.commit(operations, (all) => this.#send(all))
+    if (attached === null) await this.#send(operations, proof)
+    else await attached.commit(operations, (all) => this.#send(all, proof))
   }
 
-  async #send(operations: readonly TransactionOperation[]): Promise<void> {
+  async #send(operations: readonly TransactionOperation[], proof: Proof): Promise<void> {
     const { claim } = this.#job
     const send = (once: OperationOptions): Promise<unknown> => {
       const transaction = expectingErrors(() => this.#zk.multi(operations, once))
       return this.#changes.track(claim.endWith(transaction))
     }
     claim.throwIfGone()
-    if (await this.#guard.attempt(send)) return
+    const guard = new GuardedEphemeralWrite(this.#zk, claim.node, !this.#hasTried && proof !== 'read')
+    this.#hasTried = true
+    try {
+      if (await guard.attempt(send)) return
+    } catch (error) {
+      if (proof !== 'check' || !isCheckFailed(error)) throw error
+    }
     claim.throwIfGone()
     throw new ZooKeeperError('NO_NODE', `${claim.node.path} was deleted`, { path: claim.node.path })
   }

@@ -1,6 +1,6 @@
 // Waits for a queue's jobs and claims them, for `take`, `poll` and `process`. It runs the states of `take-states.ts`.
 
-import type { ZooKeeper } from '@tskeeper/client'
+import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import { warn } from '@tskeeper/client/internal/warning-logger'
 import * as queues from '@tskeeper/protocol/queues'
 import { checkRootExists } from '../../nodes/directory.ts'
@@ -211,16 +211,17 @@ export class TakeLoop {
     const finding = findingOf(error, call.state, this.#zk.state !== 'expired')
     if (finding === null) throw error
     const isClaimRefused = finding === 'no space' && !isJoiningState(call.state)
-    if (isClaimRefused && !(await this.#mayRoomComeBack(call))) throw error
+    if (isClaimRefused && !(await this.#mayRoomComeBack(call, error))) throw error
     return { finding }
   }
 
-  /** A call without room for a claim goes on only while other workers free quota. */
-  async #mayRoomComeBack(call: Call): Promise<boolean> {
+  /** Without room for a claim, a call goes on while other workers free quota. `process` also waits for memory, which anybody may free. */
+  async #mayRoomComeBack(call: Call, refusal: unknown): Promise<boolean> {
     const path = this.#queue.home.paths.queue
     if (call.waiting === null) return false
     call.standstill ??= new QuotaStandstill(this.#zk, path)
-    if (await unlessAborted(call.signal, call.standstill.isReached())) return false
+    const waitsForMemory = call.slots !== ONE_SLOT && isZooKeeperError(refusal, 'SYSTEM_ERROR')
+    if (!waitsForMemory && (await unlessAborted(call.signal, call.standstill.isReached()))) return false
     warn(`${path} has no space for a claim, so consumers wait: raise the limit, or delete nodes`, this.#zk)
     return true
   }

@@ -29,7 +29,7 @@ import { AttachedWrites, attachedPutOf, type QueueWithPut } from '../put/attache
 import { QueuePaths } from '../queue-paths.ts'
 import type { JobAttempt } from './attempts.ts'
 import type { Claim } from './claim.ts'
-import { endJob, type SharedAttempt, type Successor } from './job-end.ts'
+import { type EndingJob, endJob, type SharedAttempt, type Successor, sharedEndOf } from './job-end.ts'
 import type { SourceQueue } from './source-queue.ts'
 
 type EndReason = 'acknowledging' | 'retrying' | 'failing' | 'requeuing'
@@ -162,7 +162,7 @@ export class TakenEntry implements AsyncDisposable {
 
   /**
    * Aborted when another client may take the job: the session may have expired or has ended, or the claim was deleted or
-   * released.
+   * released. A deletion in the claim's first 100 ms may show only after them.
    */
   get signal(): AbortSignal {
     return this.#claim.signal
@@ -358,9 +358,8 @@ export class TakenEntry implements AsyncDisposable {
 
   #beginEnd(successor: Successor | null): Promise<void> {
     if (this.#endings.size > 0) return this.#endIfOthersFail(successor)
-    const onlyDeletes = successor === null && this.#attached === null && this.#reasonPath === null
-    const mayShare = onlyDeletes && this.#zk.state === 'connected' && !this.#claim.isOver
-    return mayShare ? this.#endWithOthers() : this.#endAlone(successor, 'none')
+    const operations = sharedEndOf(this.#endingJob(successor))
+    return operations === null ? this.#endAlone(successor, 'none') : this.#endWithOthers(operations)
   }
 
   async #endIfOthersFail(successor: Successor | null): Promise<void> {
@@ -372,11 +371,11 @@ export class TakenEntry implements AsyncDisposable {
     await this.#endAlone(successor, 'none')
   }
 
-  /** Shares a transaction with the other jobs that are done at this moment, and ends alone if that fails. */
-  #endWithOthers(): Promise<void> {
+  /** Shares a transaction with the other jobs that are done in this turn, and ends alone if that fails. */
+  #endWithOthers(operations: readonly TransactionOperation[]): Promise<void> {
     let repeating: Promise<void> | undefined
     const repeat = (shared: SharedAttempt = 'refused'): Promise<void> => (repeating ??= this.#endAlone(null, shared))
-    const transaction = this.#queue.acknowledgements.commit(this.#claim.node.path, this.path, repeat)
+    const transaction = this.#queue.acknowledgements.commit(operations, repeat)
     return this.#claim.endWith(transaction).then(
       () => this.#claim.noteEnded(),
       (refusal: unknown) => {
@@ -387,8 +386,12 @@ export class TakenEntry implements AsyncDisposable {
   }
 
   #endAlone(successor: Successor | null, shared: SharedAttempt): Promise<void> {
+    return endJob(this.#queue, this.#endingJob(successor), shared)
+  }
+
+  #endingJob(successor: Successor | null): EndingJob {
     const attached = successor === null ? this.#attached : null
-    return endJob(this.#queue, { path: this.path, claim: this.#claim, reasonPath: this.#reasonPath, successor, attached }, shared)
+    return { path: this.path, claim: this.#claim, reasonPath: this.#reasonPath, successor, attached }
   }
 
   /** The node with the reason of a failed job. Null if it has none. */

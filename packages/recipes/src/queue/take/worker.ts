@@ -13,7 +13,7 @@ import { RANK_MAX } from '@tskeeper/protocol/layouts'
 import { failureReasonText, type Rule, rules } from '../../argument-rules.ts'
 import { nodeNameOf } from '../../nodes/directory.ts'
 import { handlerBackoffMs, repeatAcrossSessions } from '../../session/background-loop.ts'
-import { Cancellation, pause, settlesWithin, unlessAborted, untilAborted } from '../../session/cancellation.ts'
+import { Cancellation, EventLoopTurn, pause, settlesWithin, unlessAborted, untilAborted } from '../../session/cancellation.ts'
 import { combineAbortSignals, isCausedByAbort } from '../../session/lease-loss-signal.ts'
 import { isClientTerminated, isQuotaOrMemoryError, isSessionExpiredError } from '../../session/retry.ts'
 import { GRACE_MS, runWithTimeLimit, TIME_LIMIT_RULE } from '../../session/time-limit.ts'
@@ -30,7 +30,8 @@ import { FULL_TARGET_MS, logFieldsOf, type TakenEntry } from './taken-entry.ts'
 export interface JobContext extends Pick<TakenEntry, 'id' | 'path' | 'attempt' | 'firstDueMs' | 'fencingToken'> {
   /**
    * Aborted when the claim is lost, and with `TIMEOUT` when the time is up. A shutdown does not abort it. If somebody cancels the job or
-   * deletes its claim, and the handler still runs 2 s later, the handler is abandoned, as after `timeoutMs`.
+   * deletes its claim, and the handler still runs 2 s later, the handler is abandoned, as after `timeoutMs`. In a job's first 100 ms,
+   * the worker may not notice that.
    */
   readonly signal: AbortSignal
   /**
@@ -233,6 +234,8 @@ export class Worker<T> implements WorkerSlots {
   async #startNext(signal: AbortSignal): Promise<boolean> {
     try {
       await this.untilFree(signal)
+      // Other jobs may end in this turn, and then share the claim.
+      if (this.#counts.running > 0) await new EventLoopTurn(this.#zk).next
       const jobs = await this.#source.take(this, signal, this.#listing).finally(() => (this.#listing = null))
       if (jobs.length > 0) await this.#start(jobs, signal)
       else await this.#untilIsolationMayAllow(signal)
