@@ -87,7 +87,21 @@ async function emptyJobs(options: FleetOptions, workerCount: number): Promise<Co
   return perJob(counts, jobCount)
 }
 
+/** Workers with 32 slots drain a backlog of jobs that take 5 ms and read their signals. */
+async function shortJobs(options: FleetOptions, workerCount: number): Promise<Costs> {
+  const fleet = await WorkerFleet.start(1, { sessionMs: DEFAULT_SESSION_MS, ...options })
+  const jobCount = 2_000
+  for (let count = 0; count < jobCount; count++) fleet.put(String(count))
+  await fleet.site.pass(2_000)
+  const counts = countTraffic(fleet)
+  for (let count = 0; count < workerCount; count++)
+    fleet.addWorker((_job, { signal }, machine) => signal.aborted || sleep(machine, 5), { concurrency: 32 })
+  await fleet.until(() => fleet.done.size === jobCount, 60_000, 'the jobs are not done')
+  return perJob(counts, jobCount)
+}
+
 const LOADS = {
+  'a job of 5 ms that reads its signal': shortJobs,
   'an empty job from a backlog': emptyJobs,
   'a job of 20 ms from a backlog': fromBacklog,
   'a lone job': alone,
@@ -114,6 +128,8 @@ const COSTS: readonly Row[] = [
   ['an empty job from a backlog', 'fallback', 1, 1, 1.4, 0.09, 3.4],
   // If one worker never loses a race, it drains the queue in large batches, at less than half of this cost. That depends on the seed.
   ['an empty job from a backlog', 'fallback', 1, 50, 3.1, 0.37, 155],
+  ['a job of 5 ms that reads its signal', 'leader', 1, 1, 0.3, 0.2, 0.01],
+  ['a job of 5 ms that reads its signal', 'leader', 3, 10, 0.3, 0.2, 0.01],
   ['a job of 20 ms from a backlog', 'leader', 1, 1, 4.5, 2.2, 1.1],
   ['a job of 20 ms from a backlog', 'leader', 1, 50, 7.2, 2.8, 0.7],
   ['a lone job', 'leader', 1, 1, 8, 3.3, 1.1],

@@ -186,10 +186,10 @@ leaderTest("a call whose look is followed by another call's event joins the line
     return await woken.promise.then(() => reading)
   })
   const second = queue.take()
-  expect((await first).signal.aborted).toBe(false)
+  // Otherwise its claim would get a watch.
+  await (await first).acknowledge()
   for (let count = 0; count < 3; count++) await zk.sync()
-  // The first call's claim has the other watch.
-  expect(await world.watchCount()).toBe(2)
+  expect(await world.watchCount()).toBe(1)
   const path = await producer.put('second')
   expect((await second).path).toBe(path)
 })
@@ -269,6 +269,22 @@ leaderTest.each(['from the start', 'while a worker waits'])('a queue drains if m
   expect(await queue.jobCounts()).toMatchObject({ waiting: 101 })
   await queue.resume()
   expect([await running, await queue.size()]).toEqual([['keyed', ...numbersUpTo(100)], 0])
+})
+
+leaderTest('a worker warns and waits while the memory is too full for a claim, whereas take rejects', async () => {
+  await using world = await World.start()
+  const warnings: string[] = []
+  const zk = await world.client({ logger: { ...silentLogger, warn: (message) => warnings.push(message) } })
+  await fill(zk, ['job'])
+  using full = new DisposableStack()
+  for (const method of ['take', 'takeAllowance', 'takeForJobEnd'] as const)
+    full.use(vi.spyOn(MemoryGuard.prototype, method).mockReturnValue(false))
+  const running = run(zk, 1)
+  await until(() => warnings.some((message) => message.includes('has no space for a claim')))
+  // This call has begun later, and gives up after as many tries as the worker would.
+  await expect(new FifoQueue(await world.client(), PATH).take()).rejects.toMatchObject({ code: 'SYSTEM_ERROR' })
+  full.dispose()
+  expect(await running).toEqual(['job'])
 })
 
 test.each([{}, SMALL_REPLIES])('jobs of any size up to the limit of a reply arrive whole and in order: %o', async (options) => {

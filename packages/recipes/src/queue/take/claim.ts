@@ -176,8 +176,9 @@ export function isCheckFailed(error: unknown): boolean {
   )
 }
 
-/** Whether such a transaction may have failed only for having the check: a new leader does not know it, or the claim is unreadable. */
+/** Whether such a transaction may succeed without the check: the leader does not know it, or the size or an ACL forbids it. */
 export function isCheckRefused(error: unknown): boolean {
-  if (isZooKeeperError(error, 'MARSHALLING_ERROR') || isZooKeeperError(error, 'UNIMPLEMENTED')) return true
-  return error instanceof TransactionError && error.failedIndex === 0 && error.code === 'NO_AUTH'
+  if (!isZooKeeperError(error)) return false
+  if (error.code === 'NO_AUTH') return error instanceof TransactionError && error.failedIndex === 0
+  return error.code === 'MARSHALLING_ERROR' || error.code === 'UNIMPLEMENTED' || error.code === 'REQUEST_TOO_LARGE'
 }
