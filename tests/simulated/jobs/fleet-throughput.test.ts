@@ -1,71 +1,13 @@
 // How fast and in which order workers at a distance start jobs, also beside frozen ones. All times are virtual.
 
-import { Lock, type QueueLimits } from '@tskeeper/recipes'
+import { Lock } from '@tskeeper/recipes'
 import { describe, expect, test } from 'vitest'
+import { JobShares } from '../../../packages/recipes/src/queue/fallback/job-shares.ts'
 import { WorkerWaitQueue } from '../../../packages/server/src/queues/worker-wait-queue.ts'
 import { patchMethod } from '../../../packages/simulator/src/probe/patch-method.ts'
+import { fallbackFleetRate, ROUND_TRIP_MS, rateOf, Trial } from './fleet-trial.ts'
 import { ROUTES, type Route } from './job-cluster.ts'
-import { type FleetOptions, sleep, WorkerFleet } from './worker-fleet.ts'
-
-const SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
-const ROUND_TRIP_MS = 20
-
-/** Workers at a distance from the servers, and the jobs that they have started. A job is its number. */
-class Trial {
-  readonly fleet: WorkerFleet
-  readonly starts: { readonly job: number; readonly atMs: number; readonly token: bigint }[] = []
-  private jobCount = 0
-
-  private constructor(fleet: WorkerFleet) {
-    this.fleet = fleet
-  }
-
-  static async start(options: FleetOptions = {}): Promise<Trial> {
-    return new Trial(await WorkerFleet.start(SEED, options))
-  }
-
-  put(count: number, priority = 5): void {
-    for (let index = 0; index < count; index++) this.fleet.put(String(this.jobCount++), { priority })
-  }
-
-  addWorkers(count: number, jobMs: number, options: { concurrency?: number; attemptsMax?: number } = {}): void {
-    const { fleet } = this
-    for (let index = 0; index < count; index++) {
-      const { machine } = fleet.addWorker((job, { fencingToken }) => {
-        this.starts.push({ job: Number(job), atMs: fleet.nowMs, token: fencingToken })
-        return sleep(machine, jobMs)
-      }, options)
-      fleet.site.distance(machine, ROUND_TRIP_MS)
-    }
-  }
-
-  /** The jobs that start in each of the next seconds, on average. */
-  async startsInASecond(seconds = 1): Promise<number> {
-    const before = this.starts.length
-    await this.fleet.site.pass(1_000 * seconds)
-    return (this.starts.length - before) / seconds
-  }
-
-  /** The most later jobs that have started before any job, including one that still waits. */
-  get overtakingsMax(): number {
-    const started = new Set<number>()
-    let first = 0
-    let max = 0
-    for (const { job } of this.starts) {
-      for (started.add(job); started.has(first);) first += 1
-      max = Math.max(max, started.size - first)
-    }
-    return max
-  }
-
-  /** How long a job takes to start from now on. */
-  async untilStarted(job: number): Promise<number> {
-    const beganMs = this.fleet.nowMs
-    const start = () => this.starts.find((each) => each.job === job)
-    await this.fleet.until(() => start() !== undefined, 20_000, `job ${job} does not start`)
-    return (start()?.atMs ?? 0) - beganMs
-  }
-}
+import { sleep } from './worker-fleet.ts'
 
 test.each([
   { workers: 40, concurrency: 1, attemptsMax: Number.POSITIVE_INFINITY, rateMin: 140 },
@@ -144,7 +86,7 @@ describe.each(ROUTES)('%s', (route) => {
     trial.addWorkers(10, jobMs)
     await trial.fleet.site.pass(1_200)
     const jobs = trial.starts.map(({ job }) => job)
-    // The fallback starts one job in three round trips.
+    // On the fallback, the workers first wait for the failed waiter, because it has no share.
     const headCount = route === 'fallback' ? 5 : jobMs > 1_000 ? 10 : 100
     expect(jobs).toEqual(expect.arrayContaining([...Array(headCount).keys()]))
   })
@@ -182,29 +124,109 @@ test('the frozen workers reveal a planted bug: the line never widens its waves',
   expect(await delayBehindFrozen('leader', 30).finally(restore)).toBeGreaterThan(1_200)
 })
 
-/** The jobs that workers with one slot each start in a second. */
-async function rateOf(route: Route, workerCount: number, jobMs: number, limits: Partial<QueueLimits> = {}): Promise<number> {
-  const trial = await Trial.start({ route })
-  trial.fleet.setLimits(limits)
-  // The fallback is slow, so it needs longer for an even rate.
-  const seconds = route === 'leader' ? 0.5 : 10
-  trial.put(route === 'leader' ? 30 * workerCount : 500)
-  await trial.fleet.site.pass(1_000)
-  trial.addWorkers(workerCount, jobMs)
-  await trial.fleet.site.pass(1_000 * seconds)
-  return await trial.startsInASecond(seconds)
-}
+const UNREACHED_LIMITS = [{ runningMax: 1_000 }, { rate: { count: 100_000, windowMs: 1_000 } }]
 
-// On the fallback, a limit adds round trips to each turn.
-test.each([
-  { route: 'leader', one: 20, thirty: 600, share: 0.8 },
-  { route: 'fallback', one: 15, thirty: 16, share: 0.6 },
-] as const)('a limit that 30 workers never reach leaves them most of their rate: %o', async ({ route, one, thirty, share }) => {
-  expect.soft(await rateOf(route, 1, 20)).toBeGreaterThanOrEqual(one)
-  const free = await rateOf(route, 30, 20)
-  expect.soft(free).toBeGreaterThanOrEqual(thirty)
-  for (const limits of [{ runningMax: 1_000 }, { rate: { count: 100_000, windowMs: 1_000 } }])
-    expect.soft((await rateOf(route, 30, 20, limits)) / free, JSON.stringify(limits)).toBeGreaterThanOrEqual(share)
+test('a limit that 30 workers never reach leaves them most of their rate', async () => {
+  expect.soft(await rateOf('leader', 1, 20)).toBeGreaterThanOrEqual(20)
+  const free = await rateOf('leader', 30, 20)
+  expect.soft(free).toBeGreaterThanOrEqual(600)
+  for (const limits of UNREACHED_LIMITS)
+    expect.soft((await rateOf('leader', 30, 20, limits)) / free, JSON.stringify(limits)).toBeGreaterThanOrEqual(0.8)
+})
+
+test('on the fallback, 30 workers under a limit take turns, at most of the rate of one worker without it', async () => {
+  expect.soft(await rateOf('fallback', 1, 20)).toBeGreaterThanOrEqual(15)
+  // A limit adds round trips to each turn.
+  for (const limits of UNREACHED_LIMITS)
+    expect.soft(await rateOf('fallback', 30, 20, limits), JSON.stringify(limits)).toBeGreaterThanOrEqual(11)
+})
+
+describe('shares on the fallback', () => {
+  const UNUSED_SHARE = '/jobs/waiting/other-wants-10-lock-'
+  const WAITER_OPTIONS = { mode: 'ephemeral-sequential', withParents: true } as const
+
+  test('30 workers with one slot each start 380 jobs a second', async () => {
+    expect(await fallbackFleetRate()).toBeGreaterThanOrEqual(380)
+  })
+
+  /** Workers that have shared a backlog for half a second. */
+  async function busyTrial(jobCount: number, workerCount: number, concurrency = 1): Promise<Trial> {
+    const trial = await Trial.start({ route: 'fallback', kind: 'PriorityQueue', serverCount: 1 })
+    trial.put(jobCount)
+    await trial.fleet.site.pass(1_000)
+    trial.addWorkers(workerCount, 20, { concurrency })
+    await trial.fleet.site.pass(500)
+    return trial
+  }
+
+  test('workers with several slots claim side by side, and nearly in order', async () => {
+    const trial = await busyTrial(500, 6, 4)
+    // In turns, they would start about 67.
+    expect(await trial.startsInASecond()).toBeGreaterThan(150)
+    expect(trial.overtakingsMax).toBeLessThan(2 * 6 * 4)
+    expect(new Set(trial.starts.map(({ job }) => job)).size).toBe(trial.starts.length)
+  })
+
+  /** Whether an urgent job starts within 20 round trips, while waiters come and go that never claim their shares. */
+  async function startsUrgentJob(): Promise<boolean> {
+    const trial = await busyTrial(300, 4)
+    const { site } = trial.fleet
+    const machine = site.addMachine()
+    site.boot(machine, async (zk) => {
+      for (;;) {
+        const path = await zk.create(UNUSED_SHARE, '', WAITER_OPTIONS)
+        machine.after(100, () => void zk.delete(path))
+        await sleep(machine, 50)
+      }
+    })
+    await site.pass(300)
+    trial.put(1, 1)
+    await site.pass(20 * ROUND_TRIP_MS)
+    return trial.starts.some(({ job }) => job === 300)
+  }
+
+  test('an urgent job starts although it is always in the share of another waiter', async () => {
+    expect(await startsUrgentJob()).toBe(true)
+  })
+
+  test('the urgent job reveals a planted bug: workers never take a first job that is left out', async () => {
+    const restore = patchMethod(JobShares, 'isLeftOut', () => () => false)
+    expect(await startsUrgentJob().finally(restore)).toBe(false)
+  })
+
+  /** The jobs that still wait although a later one has started, a second after a waiter with a share of 10 has stalled. */
+  async function skippedBehindStalled(): Promise<number> {
+    const trial = await busyTrial(300, 4)
+    const { site } = trial.fleet
+    site.boot(site.addMachine(), (zk) => zk.create(UNUSED_SHARE, '', WAITER_OPTIONS))
+    await site.pass(1_000)
+    const started = new Set(trial.starts.map(({ job }) => job))
+    return Math.max(...started) + 1 - started.size
+  }
+
+  test('the share of a stalled waiter goes to the others', async () => {
+    expect(await skippedBehindStalled()).toBeLessThan(4)
+  })
+
+  test('the stalled waiter reveals a planted bug: its share counts for ever', async () => {
+    const restore = patchMethod(JobShares, 'positionBehind', (original) => {
+      return function (this: JobShares, ahead: unknown): unknown {
+        return original.call(this, ahead, Number.POSITIVE_INFINITY)
+      }
+    })
+    expect(await skippedBehindStalled().finally(restore)).toBeGreaterThanOrEqual(4)
+  })
+
+  test('workers with a share do not take the jobs of workers that take turns', async () => {
+    const trial = await Trial.start({ route: 'fallback', serverCount: 1 })
+    trial.put(700)
+    await trial.fleet.site.pass(1_000)
+    trial.addWorkers(3, 20, { concurrency: 16 })
+    trial.addWorkers(1, 20)
+    await trial.fleet.site.pass(1_500)
+    // Their batches would shrink to one job if they lost races.
+    expect(await trial.startsInASecond()).toBeGreaterThan(150)
+  })
 })
 
 test('a client that takes turns as in a lock gets them beside workers on the fallback', async () => {

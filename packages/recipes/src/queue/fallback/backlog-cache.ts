@@ -99,11 +99,11 @@ class SharedRead<Result> {
 const WITHOUT_RETRY = { retry: retries.none }
 
 /** The jobs of a queue, at least as new as the call. They change with later calls, so use them before the next `await`. */
-export async function readBacklog(queue: ListedQueue, signal: AbortSignal | null): Promise<JobListing> {
+export async function readBacklog(queue: ListedQueue, signal: AbortSignal | null, watchedSizeMin = 0): Promise<JobListing> {
   const { backlog } = queue.shared
   const { view } = backlog
   if (view !== null) {
-    const jobs = await unlessAborted(signal, view.read())
+    const jobs = await unlessAborted(signal, view.read(watchedSizeMin))
     backlog.isMissing = view.isMissing
     return jobs
   }
@@ -115,11 +115,14 @@ export async function readBacklog(queue: ListedQueue, signal: AbortSignal | null
   return await backlog.jobs.run(signal, list, () => readBacklog(queue, null))
 }
 
-/** At least as new as the call. Concurrent callers may get the same object. */
-export function readListing(queue: ListedQueue, signal: AbortSignal | null): Promise<QueueListing> {
+/** At least as new as the call. Concurrent callers may get the same object. `watchedSizeMin` is for `QueueView.read`. */
+export function readListing(queue: ListedQueue, signal: AbortSignal | null, watchedSizeMin = 0): Promise<QueueListing> {
   const list = async (): Promise<QueueListing> => {
     // Await both together. If both failed and were awaited in sequence, the second would be an unhandled rejection.
-    const [claims, jobs] = await Promise.all([childrenOrNull(queue.zk, queue.paths.claims, signal), readBacklog(queue, signal)])
+    const [claims, jobs] = await Promise.all([
+      childrenOrNull(queue.zk, queue.paths.claims, signal),
+      readBacklog(queue, signal, watchedSizeMin),
+    ])
     return listingOf(jobs, claims)
   }
   return queue.shared.backlog.jobsAndClaims.run(signal, list, () => readListing(queue, null))
@@ -222,8 +225,8 @@ class QueueView {
     return this.#changed.promise
   }
 
-  /** Sends its request before it returns, unless an update is under way. */
-  read(): Promise<JobListing> {
+  /** Sends its request before it returns, unless an update is under way. It sets no watch for fewer jobs than `watchedSizeMin`. */
+  read(watchedSizeMin = 0): Promise<JobListing> {
     this.isUsed = true
     if (this.#next !== null) return this.#next
     if (this.#updating !== null) {
@@ -232,7 +235,7 @@ class QueueView {
         return this.read()
       }))
     }
-    const updated = retryAcrossSessions(this.#zk, null, () => this.#update()).then(() => {
+    const updated = retryAcrossSessions(this.#zk, null, () => this.#update(watchedSizeMin)).then(() => {
       warnIfQueueTooLong(this.#zk, this.#directory, this.#backlog.size, this.#backlog.nameLength)
       if (this.#backlog.size === 0) this.#end.abort()
       return this.#backlog
@@ -249,12 +252,12 @@ class QueueView {
     }
   }
 
-  async #update(): Promise<void> {
+  async #update(watchedSizeMin: number): Promise<void> {
     const zk = this.#zk
     const directory = this.#directory
     if (this.#stat !== undefined && (await zk.exists(directory, WITHOUT_RETRY).then((stat) => this.#catchUp(stat)))) return
     this.#unwatch()
-    await this.#addWatch()
+    if (this.#backlog.size >= watchedSizeMin) await this.#addWatch()
     await expectingErrors(() => zk.childrenWithStat(directory, WITHOUT_RETRY)).then(
       ({ children, stat }) => this.#load(children, stat),
       (error: unknown) => (isZooKeeperError(error, 'NO_NODE') ? this.#load([], null) : Promise.reject(error)),

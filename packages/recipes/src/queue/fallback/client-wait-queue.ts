@@ -12,6 +12,7 @@ import { raceWithSignal, settlesWithin, unlessAborted } from '../../session/canc
 import { watchNode } from '../../session/shared-watch.ts'
 import { type ContenderNode, createContender, deleteContender, sortWaitQueue } from '../../wait-queue/contender-node.ts'
 import type { SequentialName } from '../../wait-queue/sequence.ts'
+import { markerOf } from './job-shares.ts'
 
 /** How often a waiter checks whether work is waiting. */
 const POLL_MS = 1_000
@@ -56,7 +57,16 @@ export class ClientWaitQueue {
   }
 
   /** With `listsAlong`, the first `place` needs no round trip of its own. */
-  async join(acl: readonly Acl[], signal: AbortSignal | null, listsAlong = true): Promise<Waiter> {
+  join(acl: readonly Acl[], signal: AbortSignal | null, listsAlong = true): Promise<Waiter> {
+    return this.#join(layouts.LOCK_MARKER, acl, signal, listsAlong ? () => {} : null)
+  }
+
+  /** `onListing` is called directly behind the request that lists the waiters, so that its own reads show nearly the same moment. */
+  joinWithShare(share: number, acl: readonly Acl[], signal: AbortSignal, onListing: () => void): Promise<Waiter> {
+    return this.#join(markerOf(share), acl, signal, onListing)
+  }
+
+  async #join(kind: string, acl: readonly Acl[], signal: AbortSignal | null, onListing: (() => void) | null): Promise<Waiter> {
     const zk = this.#zk
     const directory = this.#directory
     const previous = this.#sequence
@@ -64,9 +74,10 @@ export class ClientWaitQueue {
     let listing: Promise<readonly string[]> | null = null
     const listAlong = (): void => {
       listing = expectingErrors(() => zk.children(directory, { retry: retries.none })).catch(() => [])
+      onListing?.()
     }
-    const options = { directory, kind: layouts.LOCK_MARKER, kinds: [layouts.LOCK_MARKER], data: '', acl }
-    const contender = await createContender(zk, options, signal, listsAlong ? listAlong : undefined)
+    const options = { directory, kind, kinds: [layouts.LOCK_MARKER], data: '', acl }
+    const contender = await createContender(zk, options, signal, onListing === null ? undefined : listAlong)
     this.#sequence = layouts.parseSequence(contender.name, layouts.LOCK_MARKER)
     return new Waiter(this, contender, listing, beganMs, previous === null || this.#sequence !== previous + 1)
   }
@@ -105,6 +116,11 @@ export class Waiter implements Disposable {
   /** Whether the waiter has left, or its session has ended. */
   get isGone(): boolean {
     return this.#isGone || this.#contender.zk.sessionId !== this.#contender.sessionId
+  }
+
+  /** The estimated duration of one waiter's turn. */
+  get turnMs(): number {
+    return this.#turnMs ?? ESTIMATE_MS_MIN
   }
 
   /** The operation with which a transaction leaves the wait queue. Call `noteDeparted` if it succeeds. */
@@ -175,7 +191,7 @@ export class Waiter implements Disposable {
     const { zk, options } = this.#contender
     const watched = await watchNode(zk, childPath(options.directory, waiters.at(-1)?.name ?? ''), signal)
     if (watched === null || this.isGone) return
-    const turnMs = this.#turnMs ?? ESTIMATE_MS_MIN
+    const { turnMs } = this
     /** Whether work has been pending since the wait began. */
     let isBusy = isWorkPending
     let ahead = waiters

@@ -25,6 +25,9 @@ export interface NamedStep extends Step {
   readonly changed?: Promise<void>
 }
 
+/** What a lost race does to the next batch. A smaller one helps only against rivals that ignore the wait queue. */
+type BatchAfterLoss = 'shrink' | 'keep'
+
 export class NamedClaims {
   readonly #queue: SourceQueue
   readonly #claims: JobClaims
@@ -38,13 +41,24 @@ export class NamedClaims {
     this.#transactions = transactions
   }
 
+  /** How many jobs the next claim asks for. */
+  countFor(slots: WorkerSlots): number {
+    return Math.min(slots.free, this.#batchMax)
+  }
+
   /** Tries once to claim the first jobs. The claims' transaction also deletes the node of `waiter`. */
-  async claim(choose: Chooser, slots: WorkerSlots, waiter: Waiter | null, signal: AbortSignal): Promise<NamedStep> {
+  async claim(
+    choose: Chooser,
+    slots: WorkerSlots,
+    waiter: Waiter | null,
+    signal: AbortSignal,
+    afterLoss: BatchAfterLoss = 'shrink',
+  ): Promise<NamedStep> {
     const { shared } = this.#queue.home
-    const count = Math.min(slots.free, this.#batchMax)
+    const count = this.countFor(slots)
     shared.wantedCount += count
     try {
-      return await this.#claim(choose, count, slots.isolation, waiter, shared, signal)
+      return await this.#claim(choose, count, slots.isolation, waiter, afterLoss, shared, signal)
     } finally {
       shared.wantedCount -= count
     }
@@ -66,6 +80,7 @@ export class NamedClaims {
     count: number,
     isolation: CrashIsolation | null,
     waiter: Waiter | null,
+    afterLoss: BatchAfterLoss,
     calls: QueueState,
     signal: AbortSignal,
   ): Promise<NamedStep> {
@@ -106,7 +121,8 @@ export class NamedClaims {
     const claiming = this.#transactions.claim(names, signal, { fence, waiter })
     for (const { name } of names) calls.claiming.set(name, claiming)
     const { jobs, wonCount } = await claiming.finally(() => names.forEach(({ name }) => calls.claiming.delete(name)))
-    this.#adaptBatch(names.length, wonCount, fence !== null)
+    // A smaller batch would lose the race for a fence just as often.
+    this.#adaptBatch(names.length, wonCount, fence === null ? afterLoss : 'keep')
     if (wonCount === 0) return { finding: 'rivals' }
     // After an error, deliver the jobs as usual, or their claims would stay.
     if (zk.runtime.clock.monotonicMs() - checkedMs > SLOW_CLAIM_MS && (await pause.isInEffect(signal).catch(() => false))) {
@@ -118,11 +134,10 @@ export class NamedClaims {
     return held.length === 0 ? { finding: 'again' } : { finding: hasMore ? 'free' : 'last', jobs: held }
   }
 
-  #adaptBatch(count: number, wonCount: number, isFenced: boolean): void {
+  #adaptBatch(count: number, wonCount: number, afterLoss: BatchAfterLoss): void {
     const doubled = Math.min(queues.BATCH_MAX, 2 * wonCount)
     if (wonCount > 0) this.#batchMax = wonCount < count ? doubled : Math.max(this.#batchMax, doubled)
-    // A smaller batch would lose the race for a fence just as often.
-    else if (!isFenced) this.#batchMax = Math.ceil(count / 2)
+    else if (afterLoss === 'shrink') this.#batchMax = Math.ceil(count / 2)
   }
 }
 

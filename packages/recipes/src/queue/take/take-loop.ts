@@ -35,7 +35,7 @@ const MISSES_MAX = 2
 const FRESH_MS = 1_000
 
 /** The capacity of `take` and `poll`. */
-export const ONE_SLOT: WorkerSlots = { free: 1, isolation: null }
+export const ONE_SLOT: WorkerSlots = { concurrency: 1, free: 1, isolation: null }
 
 /** One call of `take` or `poll`. */
 interface Call {

@@ -51,6 +51,7 @@ export interface Step {
 
 /** A worker's current capacity for new jobs. */
 export interface WorkerSlots {
+  readonly concurrency: number
   readonly free: number
   readonly isolation: CrashIsolation | null
   /** Resolves when the worker may claim a job. Null if it may now. */

@@ -191,6 +191,10 @@ export class Worker<T> implements WorkerSlots {
       : null
   }
 
+  get concurrency(): number {
+    return this.#options.concurrency ?? 1
+  }
+
   get free(): number {
     // Report at least one slot, because a program may lower `concurrency` while the worker waits for a job.
     return Math.max(1, Math.min(this.#startsMax, this.#countSinceRest, this.#freeSlots + this.#counts.leaving))
