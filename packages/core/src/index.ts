@@ -198,8 +198,6 @@ export { processReconfig, type ReconfigOutcome } from './zab/process-reconfig.ts
 export { ReachableVoters } from './zab/reachable-voters.ts'
 export { ReplacedDiskFence } from './zab/replaced-disk-fence.ts'
 export {
-  type HistoryOutline,
-  historyOutlineOf,
   isZxidLostByRestore,
   lastEpochSkippedByRestore,
   planRestore,

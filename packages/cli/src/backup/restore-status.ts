@@ -36,9 +36,8 @@ export interface RestoreStatus {
   readonly session_ids: readonly string[]
   /** For each of `session_ids`, the checksum of its ephemeral nodes. Sent only on request. */
   readonly session_marks?: readonly string[]
-  /** The fields of `HistoryOutline`. Sent with `session_marks`, by servers that keep closed sessions closed. */
-  readonly history_start?: number
-  readonly root_marks?: readonly string[]
+  /** Whether the tree has ever held clients' data. Sent with `session_marks`, by servers that keep closed sessions closed. */
+  readonly was_used?: boolean
   readonly members: readonly MemberRestoreStatus[]
 }
 

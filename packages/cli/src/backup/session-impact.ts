@@ -30,7 +30,7 @@ export function predictRestoreSessionImpact(
     )
   }
   const unknownCount = backup.sessionIds.size - shared.length
-  if (unknownCount > 0 && closePolicy === 'changed' && !continuesBackup(forecast, backup, shared.length > 0)) {
+  if (unknownCount > 0 && closePolicy === 'changed' && !endsUnknownSessions(forecast, backup, shared.length > 0)) {
     warnings.push(
       `the backup brings back ${pluralize(unknownCount, 'session')} that these servers do not know. If their programs still run, ${RISK}. --end-sessions ends all sessions`,
     )
@@ -43,12 +43,8 @@ export function predictRestoreSessionImpact(
   }
 }
 
-/** Whether the servers have made this backup themselves. They then know that its other sessions are closed. */
-function continuesBackup(
-  { history_start, last_zxid, root_marks }: RestoreStatus,
-  backup: Backup,
-  sharesSession: boolean,
-): boolean {
-  if (history_start === undefined || backup.zxid < history_start || backup.zxid > last_zxid) return false
-  return sharesSession || (root_marks ?? []).some((mark) => backup.origin?.rootMarks.has(mark))
+/** Whether the servers may have made this backup themselves. They then count those of its sessions that they lack as closed. */
+function endsUnknownSessions({ was_used, last_zxid }: RestoreStatus, backup: Backup, sharesSession: boolean): boolean {
+  if (was_used === undefined || backup.zxid > last_zxid) return false
+  return was_used || sharesSession
 }

@@ -17,3 +17,13 @@ test.each([
     warnings: warning === null ? [] : [expect.stringContaining(warning)],
   })
 })
+
+test.each([
+  { servers: 'that may have made the backup', was_used: true, last_zxid: 9, warningCount: 0 },
+  { servers: 'that are behind the backup', was_used: true, last_zxid: 4, warningCount: 1 },
+  { servers: 'that have never held data', was_used: false, last_zxid: 9, warningCount: 1 },
+  { servers: 'of an earlier release', was_used: undefined, last_zxid: 9, warningCount: 1 },
+])('a session that only the backup has causes $warningCount warnings on servers $servers', ({ warningCount, ...fields }) => {
+  const forecast = { session_ids: [], session_marks: [], ...fields } as unknown as RestoreStatus
+  expect(predictRestoreSessionImpact(forecast, { ...BACKUP, zxid: 5 }, 'changed').warnings).toHaveLength(warningCount)
+})

@@ -1,7 +1,7 @@
 // Decides which sessions survive a restore. A backup has the sessions of running clients, but their ephemeral nodes are rolled back. A lock
 // released after the backup would return and never be freed, and one acquired after it would vanish while its holder continues. No watch
 // event reports that, so such sessions are closed instead: every client handles a session expiry. A session that these servers have closed
-// since the backup stays closed. Only servers that do not continue the backup's history cannot know, and keep it until it times out.
+// since the backup stays closed. Only servers that cannot have made the backup keep a session that they lack, until it times out.
 
 import type { Steps } from '../lib/stepwise-work.ts'
 import { CZXID } from '../nodes/node-fields.ts'
@@ -13,8 +13,8 @@ export type SessionClosePolicy = (typeof SESSION_CLOSE_POLICIES)[number]
 
 export interface SessionRestorePlan {
   readonly policy: SessionClosePolicy
-  /** Whether the present data descends from the backup. A session that it lacks has then been closed. */
-  readonly isContinued: boolean
+  /** Whether a session that the present data lacks counts as closed since the backup. */
+  readonly endsUnknown: boolean
 }
 
 const NODES_PER_STEP = 512
@@ -69,7 +69,7 @@ export function restoreDependsOnLiveSessions(backup: Database, present: Database
 export function* endRestoredSessions(
   backup: Database,
   present: Database,
-  { policy, isContinued }: SessionRestorePlan,
+  { policy, endsUnknown }: SessionRestorePlan,
   zxid: number,
 ): Steps<number> {
   let isChanged = (_id: bigint): boolean => false
@@ -78,7 +78,7 @@ export function* endRestoredSessions(
     const now = yield* EphemeralChecksums.of(present)
     isChanged = (id) => then.markOf(id) !== now.markOf(id)
   }
-  const mustEnd = (id: bigint): boolean => policy === 'all' || (present.sessions.has(id) ? isChanged(id) : isContinued)
+  const mustEnd = (id: bigint): boolean => policy === 'all' || (present.sessions.has(id) ? isChanged(id) : endsUnknown)
   const ended = [...backup.sessions.keys()].filter(mustEnd)
   // Keep the longer of the two timeouts, because a client that resumed its session with it trusts its leases for that long.
   for (const [id, timeoutMs] of backup.sessions) backup.sessions.set(id, Math.max(timeoutMs, present.sessions.get(id) ?? 0))

@@ -14,7 +14,7 @@
 import { COUNTER_EXHAUSTED, counterOf, epochOf } from '@tskeeper/protocol/basics'
 import type { Database } from '../database/database.ts'
 import type { SessionClosePolicy, SessionRestorePlan } from '../database/restored-sessions.ts'
-import { type RestoreMark, restoreMarkOf } from '../database/stored-restore-mark.ts'
+import { isNeverUsedTree, type RestoreMark, restoreMarkOf } from '../database/stored-restore-mark.ts'
 import { IMPORTED_EPOCH_MAX } from '../membership/reconfig.ts'
 import { CTIME, CZXID, FIRST_CHILD } from '../nodes/node-fields.ts'
 import { nextAfterSubtree } from '../nodes/node-links.ts'
@@ -59,8 +59,17 @@ export function planRestore(backup: Database, present: Database, { ending, skipp
     backupZxid: isContinued && !skipsEpochs ? 0 : backup.lastZxid,
     endsSessions: !isContinued && ending !== 'none',
     skipsEpochs,
-    sessions: { policy: ending, isContinued },
+    sessions: { policy: ending, endsUnknown: isContinued || (ending === 'changed' && mayHaveClosedSessions(present, backup)) },
   }
+}
+
+/**
+ * Whether these servers may have closed sessions of the backup. `continuesBackupHistory` cannot rule that out: a tree that held only locks
+ * may have nothing left in common with its own backup, and a backup names no cluster ID. But the servers that made a backup with locks have
+ * held data, and have passed its zxid. If this mistakes another ensemble for them, sessions expire, which is safe.
+ */
+function mayHaveClosedSessions(present: Database, backup: Database): boolean {
+  return !isNeverUsedTree(present) && backup.lastZxid <= present.lastZxid
 }
 
 /** Whether `present` descends from `backup`: it once had the backup's state, and has applied every transaction since. */
@@ -82,22 +91,6 @@ function continuesBackupHistory(present: Database, backup: Database): boolean {
 function historyStartOf(present: Database): number {
   const mark = restoreMarkOf(present)
   return mark.backupZxid > 0 || mark.skipsEpochs ? mark.zxid : 0
-}
-
-/** What a command needs, beside the sessions, to predict the result of `continuesBackupHistory`. */
-export interface HistoryOutline {
-  readonly startZxid: number
-  /** The czxid and the ctime of the root's first children, each pair as one text. */
-  readonly rootMarks: readonly string[]
-}
-
-export function historyOutlineOf(present: Database): HistoryOutline {
-  const { nodes, root } = present.tree
-  const rootMarks: string[] = []
-  let node = nodes.getInt(root, FIRST_CHILD)
-  for (; node !== 0 && rootMarks.length < COMPARED_CHILDREN_MAX; node = nextAfterSubtree(nodes, node, root))
-    rootMarks.push(`${nodes.getNumber(node, CZXID)} ${nodes.getNumber(node, CTIME)}`)
-  return { startZxid: historyStartOf(present), rootMarks }
 }
 
 /** Whether a client that has seen `zxid` may rely on a change of its ephemeral nodes that the restore has undone. */

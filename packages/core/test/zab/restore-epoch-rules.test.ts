@@ -1,4 +1,5 @@
 import { epochEnd, epochStart } from '@tskeeper/protocol/basics'
+import { CreateMode } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import type { Database } from '../../src/database/database.ts'
 import { beginBackup } from '../../src/database/database-snapshot.ts'
@@ -81,14 +82,15 @@ test('a session that outlives a restore keeps the longer timeout that it has got
   const present = installation(1, 2)
   backup.sessions.set(1n, 4000)
   present.sessions.set(1n, 9000)
-  runRemainingSteps(endRestoredSessions(backup, present, { policy: 'changed', isContinued: true }, 3))
+  runRemainingSteps(endRestoredSessions(backup, present, { policy: 'changed', endsUnknown: true }, 3))
   expect([...backup.sessions]).toEqual([[1n, 9000]])
 })
 
 test.each([
   { servers: 'that made it', timeMs: 1, ending: 'changed', kept: [] },
   { servers: 'that made it', timeMs: 1, ending: 'none', kept: [] },
-  { servers: 'of another ensemble', timeMs: 2, ending: 'changed', kept: [1n] },
+  { servers: 'of another ensemble', timeMs: 2, ending: 'changed', kept: [] },
+  { servers: 'of another ensemble', timeMs: 2, ending: 'none', kept: [1n] },
   { servers: 'of another ensemble', timeMs: 2, ending: 'all', kept: [] },
 ] as const)('a session that only the backup has, on servers $servers with the policy $ending', ({ timeMs, ending, kept }) => {
   const backup = installation(1, 5)
@@ -98,4 +100,38 @@ test.each([
   backup.sessions.set(1n, 4000)
   runRemainingSteps(endRestoredSessions(backup, present, planRestore(backup, present, { ending }).sessions, 10))
   expect([...backup.sessions.keys()]).toEqual(kept)
+})
+
+/** Servers on which the session 1 holds a lock, and a backup of them. */
+function withLock(): { servers: PreparerFixture; backup: Database } {
+  const servers = new PreparerFixture()
+  servers.run(servers.createSession(1n))
+  servers.run(servers.create('/locks', '', CreateMode.container))
+  servers.run(servers.create('/locks/one', '', CreateMode.ephemeral))
+  return { servers, backup: restore(new SnapshotInProgress(servers.database, beginBackup(servers.database)).finish()) }
+}
+
+function keepsLock(backup: Database, present: Database): boolean {
+  const { sessions } = planRestore(backup, present, { ending: 'changed' })
+  runRemainingSteps(endRestoredSessions(backup, present, sessions, epochEnd(9)))
+  expect(backup.sessions.has(1n)).toBe(backup.find('/locks/one') !== 0)
+  return backup.sessions.has(1n)
+}
+
+test('a lock stays released on servers that have nothing left in common with their own backup', () => {
+  const { servers, backup } = withLock()
+  servers.run(servers.closeSession(1n))
+  servers.run(servers.deleteContainer('/locks'))
+  expect(servers.children('/')).toEqual(['zookeeper'])
+  expect(keepsLock(backup, servers.database)).toBe(false)
+})
+
+test('a new ensemble keeps a lock, even if elections have taken it past the zxid of the backup', () => {
+  const { database } = new PreparerFixture()
+  database.lastZxid = epochStart(5)
+  expect(keepsLock(withLock().backup, database)).toBe(true)
+})
+
+test('servers with data of their own keep a lock if they are behind the backup', () => {
+  expect(keepsLock(withLock().backup, installation(2, 1))).toBe(true)
 })

@@ -1,6 +1,6 @@
 // Backup and restore of the server's data, as the admin server sees them.
 
-import type { EphemeralChecksums, HistoryOutline, RestoreRequest, Steps } from '@tskeeper/core'
+import type { EphemeralChecksums, RestoreRequest, Steps } from '@tskeeper/core'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 
 /** An open snapshot file. The caller must close it or read it. */
@@ -18,7 +18,8 @@ export interface RestoreTargetInfo {
   readonly sessionIds: readonly bigint[]
   /** The zxid at which the data was restored from a backup; 0 if it never was. */
   readonly restoredAt: number
-  readonly history: HistoryOutline
+  /** Whether the tree has ever held clients' data, or was restored. */
+  readonly wasUsed: boolean
   /** Nodes whose ACL was missing from that backup and has not been set since. */
   readonly pathsWithoutAcl: readonly string[]
 }

@@ -52,8 +52,6 @@ export interface BackupOrigin {
   rootCreateCount: number
   /** The czxid, ctime and path of each persistent child of the root, as one text. */
   readonly rootChildren: Set<string>
-  /** The czxid and ctime of each child of the root, of any kind, as in `HistoryOutline`. */
-  readonly rootMarks: Set<string>
 }
 
 export interface Backup {
@@ -232,7 +230,7 @@ class SummaryTarget implements SnapshotTarget {
   readonly pathsWithoutAcl: string[] = []
   isRootOpen = false
   readonly marks = new EphemeralChecksums()
-  readonly origin: BackupOrigin = { restoredAt: 0, rootCreateCount: 0, rootChildren: new Set(), rootMarks: new Set() }
+  readonly origin: BackupOrigin = { restoredAt: 0, rootCreateCount: 0, rootChildren: new Set() }
   private readonly aclIds = new Set([OPEN_ACL_ID])
   private readonly openAclIds = new Set([OPEN_ACL_ID])
 
@@ -257,11 +255,11 @@ class SummaryTarget implements SnapshotTarget {
     if (reader.sliceLength <= 0) this.isRootOpen = this.openAclIds.has(numberAt(view, end - ACL_ID_FROM_END))
     const owner = view.getBigInt64(end - OWNER_FROM_END)
     if (owner !== 0n && this.sessionIds.has(owner)) this.marks.add(owner, pathOf(reader), numberAt(view, end - CZXID_FROM_END))
-    this.noteOrigin(reader, owner === 0n)
+    if (owner === 0n) this.noteOrigin(reader)
     reader.position = end
   }
 
-  private noteOrigin(reader: ByteReader, isPersistent: boolean): void {
+  private noteOrigin(reader: ByteReader): void {
     const { bytes, view, end, sliceStart, sliceLength } = reader
     const { origin } = this
     const czxid = numberAt(view, end - CZXID_FROM_END)
@@ -269,11 +267,8 @@ class SummaryTarget implements SnapshotTarget {
     // A czxid of 0 marks a built-in node, which servers create without a transaction.
     else if (czxid === 0) {
       if (pathOf(reader) === ReservedPath.config) origin.restoredAt = numberAt(view, end - PZXID_FROM_END)
-    } else if (bytes.lastIndexOf(SLASH, sliceStart + sliceLength - 1) === sliceStart) {
-      const mark = `${czxid} ${numberAt(view, end - CTIME_FROM_END)}`
-      origin.rootMarks.add(mark)
-      if (isPersistent) origin.rootChildren.add(`${mark} ${pathOf(reader)}`)
-    }
+    } else if (bytes.lastIndexOf(SLASH, sliceStart + sliceLength - 1) === sliceStart)
+      origin.rootChildren.add(`${czxid} ${numberAt(view, end - CTIME_FROM_END)} ${pathOf(reader)}`)
   }
 
   finishRestore(zxid: number): void {

@@ -1,7 +1,7 @@
 import {
   type Database,
   EphemeralChecksums,
-  historyOutlineOf,
+  isNeverUsedTree,
   type RestoreRequest,
   type SnapshotTarget,
   type Steps,
@@ -78,7 +78,7 @@ export class LiveBackupControl implements BackupControl {
     return {
       sessionIds: [...database.sessions.keys()],
       restoredAt: database.restoredAt,
-      history: historyOutlineOf(database),
+      wasUsed: !isNeverUsedTree(database),
       pathsWithoutAcl: database.pathsWithoutAcl(),
     }
   }

@@ -32,7 +32,7 @@ export class FakeData implements BackupControl {
   failure: Error | null = null
 
   describe(): RestoreTargetInfo {
-    return { sessionIds: [1n, -1n], restoredAt: 0x1ffffffff, history: { startZxid: 0, rootMarks: [] }, pathsWithoutAcl: [] }
+    return { sessionIds: [1n, -1n], restoredAt: 0x1ffffffff, wasUsed: true, pathsWithoutAcl: [] }
   }
 
   ephemeralMarks(): Steps<EphemeralChecksums> {

@@ -15,7 +15,7 @@ export async function previewRestore(
 ): Promise<HttpResponse> {
   const { members, quorum } = await collectEnsembleStatus(view, runtime)
   const marks = hasMarks ? await inSteps(data.ephemeralMarks(), scheduler) : null
-  const { sessionIds, restoredAt, history } = data.describe()
+  const { sessionIds, restoredAt, wasUsed } = data.describe()
   const { readings, ensemble } = view
   return commandResponse('restore', {
     server_id: ensemble?.serverId ?? null,
@@ -32,7 +32,7 @@ export async function previewRestore(
     is_root_open: view.openSystemNodes().isRootAdministered,
     session_ids: sessionIds.map(hexText),
     ...(marks && { session_marks: sessionIds.map((id) => marks.markOf(id)) }),
-    ...(marks && { history_start: history.startZxid, root_marks: history.rootMarks }),
+    ...(marks && { was_used: wasUsed }),
     members: members.map(({ id, address, isVoter, state, problem, report }) => ({
       id,
       address,
