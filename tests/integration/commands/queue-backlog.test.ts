@@ -2,7 +2,7 @@
 
 import { Readable } from 'node:stream'
 import { connect, type TransactionOperation, ZooKeeper } from '@tskeeper/client'
-import { baseName } from '@tskeeper/protocol'
+import { baseName, Perm } from '@tskeeper/protocol'
 import { FifoQueue, jobIdOf } from '@tskeeper/recipes'
 import type { RecipeReply } from '@tskeeper/server/internal/admin/console/api'
 import { QueueIndexes } from '@tskeeper/server/internals'
@@ -171,6 +171,56 @@ test.each(['loseReplyTo', 'loseRequest'] as const)('--empty counts each job once
   expect(await run(`${QUEUE} --empty --yes`, proxy.port)).toEqual({ code: 0, out: `${JOBS - 1} jobs cancelled\n` })
   await lost
   expect(await queue.size()).toBe(1)
+})
+
+describe('--empty while no job starts or ends', () => {
+  /** Returns a function that counts the operations of all later transactions. */
+  function spyOnOperations(): () => number {
+    const { mock } = vi.spyOn(ZooKeeper.prototype, 'multi')
+    return () => mock.calls.flatMap(([operations]) => operations).length
+  }
+
+  test('needs one operation a job, and raises the cversion of the claims by more than that of the jobs', async () => {
+    const { zk, queue, run, put } = await start()
+    await put(JOBS)
+    const job = await queue.take()
+    const cversionOf = async (name: string): Promise<number> => (await zk.exists(`${QUEUE}/${name}`))?.cversion ?? Number.NaN
+    const balance = async (): Promise<number> => (await cversionOf('entries')) - (await cversionOf('taken'))
+    const before = await balance()
+    const operationCount = spyOnOperations()
+    expect((await run(`${QUEUE} --empty --yes`)).out).toBe(`${JOBS - 1} jobs cancelled\n`)
+    expect(operationCount()).toBeLessThan(JOBS * 1.05)
+    expect(await zk.children(`${QUEUE}/taken`)).toEqual([baseName(job.path)])
+    // An idle worker of the fallback would miss the new jobs if they restored the balance.
+    await put(JOBS - 1)
+    expect(await balance()).toBeLessThan(before)
+  })
+
+  test.each([1, 2, 3])('leaves a job that is claimed just before transaction %i', async (number) => {
+    const { zk, queue, run, put } = await start()
+    await put(JOBS)
+    await zk.create(`${QUEUE}/taken`)
+    const { multi } = ZooKeeper.prototype
+    let count = 0
+    let claimed = ''
+    vi.spyOn(ZooKeeper.prototype, 'multi').mockImplementation(async function (this: ZooKeeper, operations, options) {
+      if (++count === number) {
+        claimed = operations[10]?.path ?? ''
+        await zk.create(claimed.replace('entries', 'taken'), '', { mode: 'ephemeral' })
+      }
+      return await multi.call(this, operations, options)
+    })
+    expect((await run(`${QUEUE} --empty --yes`)).out).toBe(`${JOBS - 1} jobs cancelled\n`)
+    expect([await zk.children(`${QUEUE}/entries`), await queue.size()]).toEqual([[baseName(claimed)], 1])
+  })
+
+  test('works for a client that may not raise the counter of the claims', async () => {
+    const { zk, queue, run, put } = await start()
+    await put(JOBS)
+    await zk.create(`${QUEUE}/taken`, '', { acl: [{ scheme: 'world', id: 'anyone', perms: Perm.all & ~Perm.admin }] })
+    expect([(await run(`${QUEUE} --empty --yes`)).out, await queue.size()]).toEqual([`${JOBS} jobs cancelled\n`, 0])
+    expect((await zk.exists(`${QUEUE}/taken`))?.cversion).toBeGreaterThan(2 * JOBS)
+  })
 })
 
 test('--empty leaves later jobs if its client moves to a member without an index', async () => {

@@ -444,6 +444,18 @@ test.each(['at once', 'node by node'])(
   },
 )
 
+test('no job returns after queue --empty has deleted many with one check of the claims', async () => {
+  await using stage = await start()
+  const queue = new DelayQueue(stage.zk, '/app/mails')
+  await Promise.all(Array.from({ length: 100 }, () => queue.put('job', { delayMs: 3_600_000 })))
+  await stage.zk.create('/app/mails/taken')
+  const to = await stage.mistake()
+  expect((await stage.run(['queue', '/app/mails', '--empty', '--yes'])).code).toBe(0)
+  const { code, out, effects } = await stage.run(stage.argsOf('/app', to))
+  expect([code, effects, await jobsOf(stage.zk, '/app/mails')]).toEqual([0, [], []])
+  expect(out).not.toMatch(/may have run|were deleted/)
+})
+
 test.each(['--discard all', '--discard ID', '--requeue all', '--empty', '--cancel ID', '--run-now ID'])(
   'no job returns that has run or was removed on purpose after queue %s',
   async (action) => {

@@ -4,7 +4,7 @@
 import { hasJobName, isEntryPath } from '@tskeeper/history/answer-filter'
 import type { Change } from '@tskeeper/history/node-change'
 import { isSameNodeData } from '@tskeeper/history/tree-difference'
-import { baseName, parentPath } from '@tskeeper/protocol'
+import { baseName, counterOfChildName, parentPath } from '@tskeeper/protocol'
 import { CLAIMS_DIRECTORY, ENTRIES_DIRECTORY } from '@tskeeper/protocol/layouts'
 import { CommandError } from '../command/command-error.ts'
 import { queryHistory } from '../history/query-history.ts'
@@ -72,8 +72,10 @@ export class RecipeHistory {
     // A worker deletes a job together with its claim. So does a recursive delete, but that also takes their directories.
     const isRecursive = [...deleted].some((path) => [CLAIMS_DIRECTORY, ENTRIES_DIRECTORY].includes(baseName(path)))
     // `changeAllFailedJobs` claims all jobs at once, by creating and deleting the claims' directory.
-    const isFinished = (claim: string): boolean =>
-      (deleted.has(claim) && !isRecursive) || (made.has(parentPath(claim)) && deleted.has(parentPath(claim)))
+    const claimedAtOnce = made.intersection(deleted)
+    // `queue --empty` raises the directory's counter instead.
+    for (const path of deleted) if (counterOfChildName(baseName(path)) > 0) claimedAtOnce.add(parentPath(path))
+    const isFinished = (claim: string): boolean => (deleted.has(claim) && !isRecursive) || claimedAtOnce.has(parentPath(claim))
     for (const change of changes) {
       const { path, deed, zxid } = change
       if (WRITER_MARKER.test(baseName(path))) this.marked.add(parentPath(path))

@@ -1,7 +1,7 @@
-// Empties a queue, and requeues or discards its failed jobs, for `tskeeper queue`. It keeps only one page of names in memory.
+// Empties a queue, and requeues or discards its failed jobs, for `tskeeper queue`. It keeps only a few pages of names in memory.
 //
 // Many jobs share the transaction with which `cancel` deletes an unclaimed job. If that is refused, each of them goes to `cancel`,
-// `requeue` or `discard`, which know what to do about rivals, renamed jobs and masked ACLs.
+// `requeue` or `discard`, which know what to do about rivals, renamed jobs and masked ACLs. To empty a queue, `QuietClaims` gets the first try.
 
 import {
   encodeText,
@@ -27,13 +27,18 @@ import { type JobLocation, type Removal, removeUnclaimed } from './cancel-jobs.t
 import { findFailedJobs, type QueueLocation, refuseCopies } from './find-jobs.ts'
 import { readFailedJob } from './job-inspection.ts'
 import { NAMES_PAGE, pagesOf, type Steps, statOf, stepsOf } from './job-listing.ts'
+import { QuietClaims } from './quiet-claims.ts'
 
 /** How many jobs are read at once to be requeued. Each can have a megabyte of data. */
 const COPIED_JOBS = 128
 /** How many jobs are changed at once, each in a transaction of its own. */
 const SINGLE_JOBS = 32
+/** How many pages are emptied at once, so that the servers work while the client prepares the next. */
+const PAGES_AT_ONCE = 3
+/** For fewer jobs, listing the claims costs more than it saves. */
+const QUIET_JOBS_MIN = 64
 /** The size limit of a transaction with several jobs, far below the servers' request size limit. */
-const TRANSACTION_BYTES_MAX = 64 * 1024
+const TRANSACTION_BYTES_MAX = 96 * 1024
 /** An operation's bytes in a transaction, apart from its path, data and ACL. */
 const OPERATION_BYTES = 64
 
@@ -60,13 +65,15 @@ async function cancelAll<T>(queue: JobQueue<T>, step: Steps, progress: Progress)
     running = new Set(claims)
     if (waiting + delayed > 0) await progress.confirm(waiting + delayed)
   }
-  for await (const page of afterFirst(pagesOf(queue, 'all', null, step, NAMES_PAGE), confirm)) {
+  const quietClaims = new QuietClaims(queue.jobs)
+  await forEachPage(afterFirst(pagesOf(queue, 'all', null, step, NAMES_PAGE), confirm), async (page) => {
     const jobs = page.filter(({ name }) => !running.has(name))
     const removals = await step((signal) => deletionsOf(queue, jobs, signal))
-    await forEach(await removeInBatches(queue.jobs, removals, step, progress), async (name) => {
+    const rest = await removeWhileQuiet(queue.jobs, quietClaims, removals, step, progress)
+    await forEach(await removeInBatches(queue.jobs, rest, step, progress), async (name) => {
       if (await queue.cancel(queue.paths.job(name), undefined)) progress.onChanged(layouts.jobIdOf(name))
     })
-  }
+  })
 }
 
 async function changeFailed<T>(
@@ -180,6 +187,26 @@ async function requeuesOf(
   return requeues.filter((removal) => removal !== null)
 }
 
+/** Returns the jobs that are left. */
+async function removeWhileQuiet(
+  queue: JobLocation,
+  quietClaims: QuietClaims,
+  removals: readonly Removal[],
+  step: Steps,
+  progress: Progress,
+): Promise<readonly Removal[]> {
+  if (!quietClaims.isUsable || removals.length < QUIET_JOBS_MIN) return removals
+  const rest: Removal[] = []
+  for (const batch of batchesOf(queue, removals, 1)) {
+    const changes = new WriteOutcomeTracker()
+    await step(async (signal) => {
+      const deleted = await quietClaims.remove(batch, changes, signal)
+      rest.push(...(await reportDeleted(queue, batch, deleted, changes, progress, signal)))
+    })
+  }
+  return rest
+}
+
 /** Returns the names of the jobs whose transaction was refused. */
 async function removeInBatches(
   queue: JobLocation,
@@ -187,7 +214,6 @@ async function removeInBatches(
   step: Steps,
   progress: Progress,
 ): Promise<string[]> {
-  const { zk } = queue
   const refused: string[] = []
   const commit = async (batch: readonly Removal[], signal: AbortSignal): Promise<void> => {
     const changes = new WriteOutcomeTracker()
@@ -196,25 +222,45 @@ async function removeInBatches(
       if (!isRefusal) throw error
       return 'refused'
     })
-    // After a lost reply, a job that is gone counts as changed.
-    const isGone = async (name: string): Promise<boolean> =>
-      changes.count > 0 && (await retryAcrossSessions(zk, signal, () => zk.exists(queue.paths.job(name)))) === null
-    await forEach(batch, async ({ name }) => {
-      if (outcome === 'deleted' || (await isGone(name))) progress.onChanged(layouts.jobIdOf(name))
-      else refused.push(name)
-    })
+    const rest = await reportDeleted(queue, batch, outcome === 'deleted' ? batch : [], changes, progress, signal)
+    refused.push(...rest.map(({ name }) => name))
   }
-  await forEach(batchesOf(queue, removals), (batch) => step((signal) => commit(batch, signal)))
+  // A job needs its delete, and the create and the delete of its claim. Without their directory, there is no claim.
+  const batches = batchesOf(queue, removals, queue.hasClaimsDirectory ? 3 : 1)
+  await forEach(batches, (batch) => step((signal) => commit(batch, signal)))
   return refused
 }
 
-function batchesOf({ zk, paths }: QueueLocation, removals: readonly Removal[]): Removal[][] {
+/** Reports the jobs that one transaction for `batch` has deleted, and returns the others. */
+async function reportDeleted(
+  { zk, paths }: JobLocation,
+  batch: readonly Removal[],
+  deleted: readonly Removal[],
+  changes: WriteOutcomeTracker,
+  progress: Progress,
+  signal: AbortSignal,
+): Promise<readonly Removal[]> {
+  const rest = new Set(batch)
+  const report = (removal: Removal): void => {
+    rest.delete(removal)
+    progress.onChanged(layouts.jobIdOf(removal.name))
+  }
+  for (const removal of deleted) report(removal)
+  // After a lost reply, a job that is gone counts as changed.
+  if (deleted.length === 0 && changes.count > 0)
+    await forEach(batch, async (removal) => {
+      if ((await retryAcrossSessions(zk, signal, () => zk.exists(paths.job(removal.name)))) === null) report(removal)
+    })
+  return [...rest]
+}
+
+/** `operationsPerJob` does not include those of `more`. */
+function batchesOf({ zk, paths }: QueueLocation, removals: readonly Removal[], operationsPerJob: number): Removal[][] {
   const operationBytes = OPERATION_BYTES + encodeText(zk.chroot + paths.entries).length
   const batches: Removal[][] = []
   let byteCount = 0
   for (const removal of removals) {
-    // The job's delete, the create and the delete of its claim, and the rest.
-    const operationCount = 3 + removal.more.length
+    const operationCount = operationsPerJob + removal.more.length
     const ownBytes = operationCount * (operationBytes + removal.name.length) + (removal.byteCount ?? 0)
     if (batches.length === 0 || byteCount + ownBytes > TRANSACTION_BYTES_MAX) {
       batches.push([])
@@ -224,6 +270,23 @@ function batchesOf({ zk, paths }: QueueLocation, removals: readonly Removal[]): 
     byteCount += ownBytes
   }
   return batches
+}
+
+/** Changes a few pages at once. Like `forEach`, it awaits all running calls before it throws. */
+async function forEachPage<T>(pages: AsyncIterable<T>, change: (page: T) => Promise<void>): Promise<void> {
+  const running: Promise<void>[] = []
+  try {
+    for await (const page of pages) {
+      const changing = change(page)
+      // The failure is thrown below, in the page's turn.
+      changing.catch(() => undefined)
+      running.push(changing)
+      if (running.length === PAGES_AT_ONCE) await running.shift()
+    }
+    await Promise.all(running)
+  } finally {
+    await Promise.allSettled(running)
+  }
 }
 
 /** Awaits all running calls before it throws, so that every job that has changed is reported. */
