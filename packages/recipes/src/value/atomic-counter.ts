@@ -13,6 +13,7 @@ import type { AccessOptions } from '../nodes/acl-options.ts'
 import { type CleanupOptions, type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 import { AtomicValue } from './atomic-value.ts'
 import { integerCodec, integerRule } from './codec.ts'
+import { CombinedAdds } from './combined-adds.ts'
 
 const OPTIONS = rules.options({
   initial: integerRule,
@@ -26,6 +27,10 @@ const BY_ONE = waitOptionsRule({}, { 'by amount delta step': 'use add(difference
  * **Guarantees and failure modes** are those of `AtomicValue`: an increment takes place exactly once or, when the call rejects,
  * at most once. The result is the value right after the call's own change.
  *
+ * **Cost.** Adds that wait in the same object share one write, so use one object for each counter. They apply in call order, and each
+ * gets its own result. If one is cancelled or refused, the others go on. A cancelled add has `mayHaveBeenApplied` only if its write
+ * was already sent.
+ *
  * **Layout**: as `AtomicValue`, the number as decimal text, like kazoo's Counter.
  *
  * ```ts
@@ -37,6 +42,7 @@ export class AtomicCounter implements AsyncDisposable {
   readonly path: string
   readonly #zk: ZooKeeper
   readonly #value: AtomicValue<bigint>
+  readonly #adds: CombinedAdds
 
   static {
     checks.checkMethods(
@@ -57,6 +63,7 @@ export class AtomicCounter implements AsyncDisposable {
   constructor(zk: ZooKeeper, path: string, options: AccessOptions & { readonly initial?: bigint } = {}) {
     ;[options = {}] = checkRecipeArguments('AtomicCounter', { options: OPTIONS }, [zk, path, options])
     this.#value = new AtomicValue(zk, path, { ...options, codec: integerCodec, initial: options.initial ?? 0n })
+    this.#adds = new CombinedAdds(zk, this.#value)
     this.path = path
     this.#zk = zk
   }
@@ -67,7 +74,7 @@ export class AtomicCounter implements AsyncDisposable {
 
   /** Adds a number, which may be negative, and returns the new value. */
   async add(difference: bigint, options?: WaitOptions): Promise<bigint> {
-    return (await this.#value.update((value) => value + difference, options)).value
+    return await this.#adds.add(difference, options)
   }
 
   increment(options?: WaitOptions): Promise<bigint> {

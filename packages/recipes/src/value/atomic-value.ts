@@ -100,6 +100,13 @@ export function versioned<T>(value: T, version: number): Versioned<T> {
   return withJson({ value, version })
 }
 
+/**
+ * Like `AtomicValue.update`. It sends no write once `signal` is aborted, and notes each write in `changes`.
+ *
+ * @internal
+ */
+export type TrackedUpdate<T> = (change: (value: T) => T, signal: AbortSignal, changes: WriteOutcomeTracker) => Promise<unknown>
+
 /** Options of an atomic value. */
 export interface AtomicValueOptions<T> extends AccessOptions {
   readonly codec: Codec<T>
@@ -214,17 +221,16 @@ export class AtomicValue<T> implements AsyncDisposable {
    * different values, so it must have no side effects.
    */
   update(change: (value: T) => T, options?: WaitOptions): Promise<Versioned<T>> {
-    return this.#enqueue(options, async (signal, changes) => {
-      for (let failures = 1; ; failures += 1) {
-        const { value, version } = await this.get({ signal })
-        const changed = change(value)
-        if (rules.isPromise(changed)) throw asynchronousChange(this.path, changed)
-        const data = encodeForWrite(this.#codec, changed)
-        const written = await this.#write(version, changed, data, signal, changes)
-        if (written !== null) return written
-        await backOffUntilConnected(this.#zk, signal, Math.min(failures, 3))
-      }
-    })
+    return this.#enqueue(options, (signal, changes) => this.#update(change, signal, changes))
+  }
+
+  /**
+   * Runs `task` between the object's other writes. It may update the value several times, one after the other, and must not reject.
+   *
+   * @internal
+   */
+  static inTurn<T>(value: AtomicValue<T>, task: (update: TrackedUpdate<T>) => Promise<void>): void {
+    value.#queue = value.#queue.then(() => task((change, signal, changes) => value.#update(change, signal, changes)))
   }
 
   /**
@@ -274,6 +280,18 @@ export class AtomicValue<T> implements AsyncDisposable {
       this.#queue = run.then(settled, settled)
       return unlessAborted(signal, run)
     })
+  }
+
+  async #update(change: (value: T) => T, signal: AbortSignal, changes: WriteOutcomeTracker): Promise<Versioned<T>> {
+    for (let failures = 1; ; failures += 1) {
+      const { value, version } = await this.get({ signal })
+      const changed = change(value)
+      if (rules.isPromise(changed)) throw asynchronousChange(this.path, changed)
+      const data = encodeForWrite(this.#codec, changed)
+      const written = await this.#write(version, changed, data, signal, changes)
+      if (written !== null) return written
+      await backOffUntilConnected(this.#zk, signal, Math.min(failures, 3))
+    }
   }
 
   /**
