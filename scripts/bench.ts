@@ -15,6 +15,7 @@ const inPackage = (file: string): string => `${ROOT}packages/bench/src/${file}.t
 
 const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   load: { subject: 'one load on running servers', program: inPackage('load/main') },
+  bulk: { subject: 'a busy counter and semaphore, and commands on many nodes', program: inPackage('bulk/main') },
   compare: { subject: 'two servers or ensembles, side by side', program: inPackage('compare') },
   cost: { subject: 'the processor time of two builds for an operation', program: inPackage('cost') },
   etcd: { subject: "linearizable reads, beside etcd's", program: inPackage('etcd/main') },

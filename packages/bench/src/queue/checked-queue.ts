@@ -34,11 +34,11 @@ export class CheckedQueue {
   }
 
   /** Adds jobs until `count` are waiting. Returns the last one that it added. */
-  async fillTo(count: number): Promise<JobRecord | undefined> {
+  async fillTo(count: number, payloadFor: (number: number) => string = payloadOf): Promise<JobRecord | undefined> {
     let jobs: JobRecord[] = []
     while (this.ledger.waitingCount < count) {
       const length = Math.min(FILL_BATCH_JOBS, count - this.ledger.waitingCount)
-      jobs = await this.client.fill(Array.from({ length }, () => payloadOf(this.takeNumbers(1))))
+      jobs = await this.client.fill(Array.from({ length }, () => payloadFor(this.takeNumbers(1))))
       this.ledger.recordPuts(jobs)
     }
     return jobs.at(-1)

@@ -2,9 +2,15 @@
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
+import { contender } from '../bulk/contender.ts'
 import { probe, producer, worker } from './client-roles.ts'
 
-const CLIENT_ROLES: { worker: typeof worker; producer: typeof producer; probe: typeof probe } = { worker, producer, probe }
+const CLIENT_ROLES: { worker: typeof worker; producer: typeof producer; probe: typeof probe; contender: typeof contender } = {
+  worker,
+  producer,
+  probe,
+  contender,
+}
 
 type Role = keyof typeof CLIENT_ROLES
 type Calls<R extends Role> = Awaited<ReturnType<(typeof CLIENT_ROLES)[R]>>
@@ -19,8 +25,10 @@ export class ClientProcess<R extends Role> implements AsyncDisposable {
   private readonly child: ChildProcess
   private onResult = (_result: unknown): void => {}
 
-  private constructor(role: R, args: readonly unknown[]) {
-    this.child = fork(import.meta.filename, [role, JSON.stringify(args)])
+  private constructor(role: R, args: Parameters<(typeof CLIENT_ROLES)[Role]>) {
+    const [setup] = args
+    const env = { ...process.env, BENCH_CHECKOUT: typeof setup === 'string' ? undefined : setup.checkout }
+    this.child = fork(import.meta.filename, [role, JSON.stringify(args)], { env })
     this.child.on('message', (message: 'progress' | { result: unknown }) =>
       message === 'progress' ? this.onProgress() : this.onResult(message.result),
     )

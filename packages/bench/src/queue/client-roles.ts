@@ -14,6 +14,8 @@ interface Worker {
   start(handlerMs: number): void
   /** Returns the jobs that have run since `start`. */
   stop(): Promise<JobRecord[]>
+  /** How many jobs have begun since `start`. */
+  jobCount(): number
   residentMb(): number
 }
 
@@ -33,6 +35,7 @@ export async function worker(address: QueueAddress): Promise<Worker> {
       await working
       return jobs
     },
+    jobCount: () => jobs.length,
     residentMb: () => process.memoryUsage.rss() / 1e6,
   }
 }

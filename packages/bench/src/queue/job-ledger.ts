@@ -1,6 +1,7 @@
 // Checks that each job ran exactly once, with its own payload. Workers only note what they get, and the check runs between measurements.
 
 const PAYLOAD_BYTES = 100
+const MIXED_PAYLOAD_BYTES = [100, 20, 300, 100, 1_000, 50, 100, 300, 100, 4_000]
 
 /** The id that a library gave a job, and the job's payload. */
 export type JobRecord = readonly [id: string, payload: string]
@@ -8,6 +9,11 @@ export type JobRecord = readonly [id: string, payload: string]
 /** A payload that no other number has. */
 export function payloadOf(number: number): string {
   return String(number).padEnd(PAYLOAD_BYTES, 'x')
+}
+
+/** Like `payloadOf`, with sizes from 20 to 4,000 bytes. */
+export function mixedPayloadOf(number: number): string {
+  return String(number).padEnd(MIXED_PAYLOAD_BYTES[number % MIXED_PAYLOAD_BYTES.length] ?? PAYLOAD_BYTES, 'x')
 }
 
 export class JobLedger {

@@ -1,12 +1,15 @@
-// The rates of workers and of producers, in runs that alternate between tskeeper and BullMQ.
+// The rates of workers and of producers, in runs that alternate between tskeeper, another checkout and BullMQ.
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { ServerUnderLoad } from '../compare/measured-server.ts'
 import { processorSecondsOf } from '../compare/process-sampler.ts'
 import { formatMedianAndRange, medianAndRangeOf, summarizeRatios } from '../compare/statistics.ts'
 import { CheckedQueue } from './checked-queue.ts'
 import { startClients } from './client-process.ts'
 import { REPORTED_JOBS } from './client-roles.ts'
+import { mixedPayloadOf } from './job-ledger.ts'
 import type { QueueAddress } from './queue-client.ts'
+import { requestCountOf } from './servers.ts'
 
 /** The measured jobs of one run. */
 const RUN_JOBS = 10_000
@@ -15,8 +18,15 @@ const LEAD_JOBS = 400
 /** Keeps a measurement with dozens of workers near a minute. */
 const LEAD_JOBS_MAX = 10_000
 
+const COLD_CONCURRENCY = 16
+/** The backlog for each second of new workers, which is more than they can run. */
+const COLD_JOBS_PER_SECOND = 25_000
+
 /** A queue and its servers. */
-export interface Side extends QueueAddress, Pick<ServerUnderLoad, 'groupIds'> {}
+export interface Side extends QueueAddress, Pick<ServerUnderLoad, 'groupIds'> {
+  /** The name of its library in the tables. */
+  readonly label: string
+}
 
 interface Sample {
   readonly atMs: number
@@ -28,6 +38,8 @@ interface Run {
   readonly rate: number
   /** The processor time of the measured clients and the servers for a job. */
   readonly costUs: number
+  /** The requests for a job, from the start of the clients' work to its end. 0 for BullMQ. */
+  readonly requests: number
 }
 
 interface Measurement {
@@ -54,9 +66,36 @@ export function workerLoad(count: number, { backlog, handlerMs }: { backlog: num
         if (total === leadJobs + RUN_JOBS) end = sample(ids)
         return total === leadJobs + RUN_JOBS
       })
+      const waitingBefore = queue.ledger.waitingCount
+      const requestsBefore = await requestsOf(side)
       await Promise.all([finished, queue.startWorkers(handlerMs)])
       await queue.stopWorkers()
-      return runBetween(begin, end, RUN_JOBS)
+      const requests = ((await requestsOf(side)) - requestsBefore) / (waitingBefore - queue.ledger.waitingCount)
+      return runBetween(begin, end, RUN_JOBS, requests)
+    }
+    return { queue, run }
+  }
+}
+
+/** Each run measures the first `seconds` of new worker processes, which have connected but have not compiled their code yet. */
+export function coldWorkerLoad(count: number, { backlog, seconds }: { backlog: number; seconds: number }): Load {
+  return async (stack, side) => {
+    const queue = await CheckedQueue.open(stack, side, 1)
+    const run = async (): Promise<Run> => {
+      await queue.fillTo(backlog + Math.ceil(seconds * COLD_JOBS_PER_SECOND), mixedPayloadOf)
+      await using runStack = new AsyncDisposableStack()
+      const workers = await startClients(runStack, count, 'worker', { ...side, concurrency: COLD_CONCURRENCY })
+      const ids = [...side.groupIds, ...workers.map(({ pid }) => pid)]
+      const waitingBefore = queue.ledger.waitingCount
+      const requestsBefore = await requestsOf(side)
+      const begin = sample(ids)
+      await Promise.all([sleep(seconds * 1_000), ...workers.map((worker) => worker.call('start', 0))])
+      const jobCount = sum(await Promise.all(workers.map((worker) => worker.call('jobCount'))))
+      const end = sample(ids)
+      for (const jobs of await Promise.all(workers.map((worker) => worker.call('stop')))) queue.ledger.recordRuns(jobs)
+      if (jobCount === waitingBefore) throw new Error('the workers have run out of jobs: raise --backlogs')
+      const requests = ((await requestsOf(side)) - requestsBefore) / (waitingBefore - queue.ledger.waitingCount)
+      return runBetween(begin, end, jobCount, requests)
     }
     return { queue, run }
   }
@@ -72,53 +111,70 @@ export function producerLoad(count: number, { backlog, hasKeys }: { backlog: num
     const run = async (): Promise<Run> => {
       await queue.fillTo(backlog)
       const first = queue.takeNumbers(count * share)
+      const requestsBefore = await requestsOf(side)
       const begin = sample(ids)
       await Promise.all(producers.map((producer, index) => producer.call('put', first + index * share, share, hasKeys)))
       const end = sample(ids)
+      const requests = ((await requestsOf(side)) - requestsBefore) / (count * share)
       for (const producer of producers) queue.ledger.recordPuts(await producer.call('jobs'))
       // Repeat a key. If that adds a job, the ledger does not know it, and rejects its run.
       if (hasKeys) await producers.at(-1)?.call('put', first, 1, true)
       await Promise.all([queue.untilProgress((jobCounts) => sum(jobCounts) >= RUN_JOBS), queue.startWorkers(0)])
       await queue.stopWorkers()
-      return runBetween(begin, end, count * share)
+      return runBetween(begin, end, count * share, requests)
     }
     return { queue, run }
   }
 }
 
 /**
- * Returns table cells: the median rate and processor time of each side, and for two sides their ratios. The runs alternate,
- * because a host's speed drifts. V8 compiles the code during the warm-up.
+ * Returns a table row for each side, with the cells of `rateHeadsOf`. The runs alternate, because a host's speed drifts. V8 compiles
+ * the code during the warm-up.
  */
 export async function measureRates(
   title: string,
   load: Load,
   sides: readonly Side[],
   { repeats, warmUps }: { repeats: number; warmUps: number },
-): Promise<string[]> {
+): Promise<string[][]> {
   await using stack = new AsyncDisposableStack()
   const measurements = []
   for (const side of sides) measurements.push({ ...(await load(stack, side)), side, runs: [] as Run[] })
   for (let round = 0; round < warmUps + repeats; round++) {
     for (const { side, run, runs } of measurements) {
-      const { rate, costUs } = await run()
-      if (round >= warmUps) runs.push({ rate, costUs })
-      const library = side.bullmq === null ? 'tskeeper' : 'BullMQ'
-      console.error(`${title}, ${library}: ${Math.round(rate)} jobs a second, ${Math.round(costUs)} µs a job`)
+      const result = await run()
+      if (round >= warmUps) runs.push(result)
+      console.error(`${title}, ${side.label}: ${Math.round(result.rate)} jobs a second, ${Math.round(result.costUs)} µs a job`)
     }
   }
   for (const { queue } of measurements) await queue.drain()
-  const [ours = [], theirs] = measurements.map(({ runs }) => runs)
-  if (theirs === undefined) return medianCells(ours)
-  return [...medianCells(ours), ...medianCells(theirs), ratioCell(ours, theirs, 'rate'), ratioCell(theirs, ours, 'costUs')]
+  const peers = measurements.slice(1)
+  return measurements.map(({ side, runs }, index) => {
+    const requests = side.bullmq === null ? formatMedianAndRange(medianAndRangeOf(runs.map((run) => run.requests))) : ''
+    // Compare each side with those after it.
+    const ratios = peers.flatMap((peer, peerIndex) =>
+      peerIndex < index ? ['', ''] : [ratioCell(runs, peer.runs, 'rate'), ratioCell(peer.runs, runs, 'costUs')],
+    )
+    return [side.label, ...medianCells(runs), requests, ...ratios]
+  })
+}
+
+/** The heads of the cells of `measureRates`, for sides with these labels after the first. */
+export function rateHeadsOf(peers: readonly string[]): string[] {
+  const ratios = peers.flatMap((peer) => [`speed over ${peer}`, 'by processor time'])
+  return ['library', 'jobs a second', 'µs a job', 'requests a job', ...ratios]
+}
+
+async function requestsOf({ address, bullmq }: Side): Promise<number> {
+  return bullmq === null ? await requestCountOf(address) : 0
 }
 
 function sample(ids: readonly number[]): Sample {
   return { atMs: performance.now(), processorS: processorSecondsOf(ids) }
 }
 
-function runBetween(begin: Sample, end: Sample, jobs: number): Run {
-  return { rate: (jobs * 1_000) / (end.atMs - begin.atMs), costUs: ((end.processorS - begin.processorS) * 1e6) / jobs }
+function runBetween(begin: Sample, end: Sample, jobs: number, requests: number): Run {
+  return { rate: (jobs * 1_000) / (end.atMs - begin.atMs), costUs: ((end.processorS - begin.processorS) * 1e6) / jobs, requests }
 }
 
 function sum(values: readonly number[]): number {

@@ -11,12 +11,20 @@ import type { JobRecord } from './job-ledger.ts'
 /** The jobs that one worker runs at once, and the puts that one producer has outstanding. */
 export const CONCURRENCY = 32
 
-export interface QueueAddress {
+/** The servers of a client process, and the libraries that it loads. */
+export interface ClientSetup {
   /** `host:port` of each server, separated by commas. */
   readonly address: string
+  /** The directory of another built checkout. By default, the process loads the libraries of this one. */
+  readonly checkout?: string | undefined
+}
+
+export interface QueueAddress extends ClientSetup {
   readonly name: string
   /** The folder of BullMQ, or null for tskeeper. */
   readonly bullmq: string | null
+  /** The jobs that one worker runs at once. `CONCURRENCY` by default. */
+  readonly concurrency?: number
 }
 
 export interface QueueClient extends AsyncDisposable {
@@ -54,7 +62,7 @@ export function openQueue(queue: QueueAddress): Promise<QueueClient> {
   return queue.bullmq === null ? openOurs(queue) : openBullmq(queue, queue.bullmq)
 }
 
-async function openOurs({ address, name }: QueueAddress): Promise<QueueClient> {
+async function openOurs({ address, name, concurrency = CONCURRENCY }: QueueAddress): Promise<QueueClient> {
   const zk = await connect(address)
   const queue = new FifoQueue(zk, `/${name}`, { codec: textCodec })
   const put: QueueClient['put'] = async (payload, key) => {
@@ -71,14 +79,14 @@ async function openOurs({ address, name }: QueueAddress): Promise<QueueClient> {
           onJob([job.id, payload])
           if (handlerMs > 0) await sleep(handlerMs, null, { signal: job.signal })
         },
-        { concurrency: CONCURRENCY, signal: stop },
+        { concurrency, signal: stop },
       ),
     size: () => queue.size(),
     [Symbol.asyncDispose]: () => zk.close(),
   }
 }
 
-async function openBullmq({ address, name }: QueueAddress, folder: string): Promise<QueueClient> {
+async function openBullmq({ address, name, concurrency = CONCURRENCY }: QueueAddress, folder: string): Promise<QueueClient> {
   const { Queue, Worker }: Bullmq = createRequire(join(resolve(folder), 'index.js'))('bullmq')
   const [host, port] = address.split(':')
   const connection = { host, port: Number(port) }
@@ -98,7 +106,7 @@ async function openBullmq({ address, name }: QueueAddress, folder: string): Prom
         onJob([job.id, job.data])
         await sleep(handlerMs, null, { signal })
       }
-      const options = { connection, concurrency: CONCURRENCY, removeOnComplete: { count: 0 } }
+      const options = { connection, concurrency, removeOnComplete: { count: 0 } }
       const worker = new Worker(name, handlerMs > 0 ? timed : empty, options)
       await once(stop, 'abort')
       await worker.close()
