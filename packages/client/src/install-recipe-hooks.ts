@@ -8,7 +8,7 @@ import { remainingQuota } from './calls/remaining-quota.ts'
 import type { Chroot } from './chroot.ts'
 import { type RequestOptions, WRITE_GUARD_OPTION } from './connection/request.ts'
 import { claimJobs, claimOps, deleteAll, readQueue } from './operations/queue-operations.ts'
-import { getChildren } from './operations/read-operations.ts'
+import { describeNode, getChildren } from './operations/read-operations.ts'
 import { removeWatches } from './operations/watch-operations.ts'
 import { createContainer, deleteNode } from './operations/write-operations.ts'
 import { type QueueReading, RECIPE_HOOKS_KEY, type RecipeHooks } from './recipe-hooks.ts'
@@ -67,6 +67,7 @@ export function installRecipeHooks(client: object, session: Session, chroot: Chr
       const read = session.connection?.lastRead
       return read?.serverPath === chroot.toServer(path) ? read.stat : null
     },
+    describe: (path, options) => session.request(describeNode, path, chroot.toServer(path), undefined, null, options),
     forgetWatch: (path, watch) => {
       const serverPath = chroot.toServer(path)
       session.watches.table.removeOneShot(mapPaths(watch), serverPath)

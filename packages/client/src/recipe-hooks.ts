@@ -128,6 +128,8 @@ export interface RecipeHooks extends LockRequests, QueueRequests {
   onSessionChange(listener: () => void): () => void
   /** Returns the node's Stat if the client's most recent request was a read of that node, or else null. */
   justRead(path: string): Stat | null
+  /** Reads a node's ACL, kind and TTL with one request, without the retry policy. The path is known to be valid. */
+  describe(path: string, options: OperationOptions): Promise<NodeDescription>
   /** Removes one callback of a one-shot watch. Also removes the server's watch, unless the session needs any watch on that path. */
   forgetWatch(path: string, watch: () => void): void
   /** How many more nodes, or bytes, the hard quota allows below a path. Quotas are stored outside the client's chroot. */

@@ -26,9 +26,11 @@ export interface ExportedNode {
 
 /** One line, without its line break. */
 export function exportLine({ path, data, isEphemeral, ttlMs, acl, counter }: ExportedNode): string {
+  const json = nodeDataJson(data)
   return JSON.stringify({
     path,
-    ...nodeDataJson(data),
+    data: json.data,
+    encoding: json.encoding,
     kind: isEphemeral ? 'ephemeral' : undefined,
     ttlMs: ttlMs ?? undefined,
     acl: acl?.map(formatAcl),

@@ -46,7 +46,9 @@ const letters: readonly (readonly [letter: string, bit: number])[] = [
 
 /** Permissions as letters, such as `cdrwa`. */
 export function formatPerms(perms: number): string {
-  return letters.map(([letter, bit]) => ((perms & bit) === 0 ? '' : letter)).join('')
+  let text = ''
+  for (const [letter, bit] of letters) if ((perms & bit) !== 0) text += letter
+  return text
 }
 
 /** Parses permission letters into bits. Also returns the letters that are not permissions. */

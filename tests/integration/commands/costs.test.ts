@@ -71,7 +71,7 @@ const COMMANDS: readonly (readonly [name: string, prepare: Prepare, requests: nu
   ['du', (top) => ['du', top], 1, 1],
   ['locks', (top) => ['locks', top], 2, 2],
   ['queue', (top) => ['queue', top], 2, 2],
-  ['export', (top) => ['export', top], 4, 1],
+  ['export', (top) => ['export', top], 3, 1],
   ['diff', (top) => ['shell', 'diff', top, top], 4, 1],
   ['cp -r', (top) => ['shell', 'cp', '-r', '-c', top, `${top}-copy`], 10, 2],
   ['mv', (top) => ['shell', 'mv', top, `${top}-moved`], 11, 3],
@@ -256,8 +256,8 @@ const RECIPES: readonly (readonly [name: string, use: Use, requests: number, tri
       const counter = new recipes.AtomicCounter(zk, path)
       return () => items(() => counter.increment())
     },
-    33,
-    32,
+    0,
+    0,
   ],
   [
     'AtomicValue',

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { ZooKeeper } from '@tskeeper/client'
 import { formatAcl } from '@tskeeper/protocol'
 import { expect, test, vi } from 'vitest'
+import { describeNode } from '../../../packages/client/src/operations/read-operations.ts'
 import { ServerFixture } from '../server-fixture.ts'
 import { ShellStage } from '../shell-stage.ts'
 
@@ -210,7 +211,7 @@ test.each([
 
 test('ClickHouse Keeper is not asked for TTLs, even below a chroot', async () => {
   await using stage = await start(TIMED)
-  using asked = vi.spyOn(ZooKeeper.prototype, 'getTtlMs')
+  using asked = vi.spyOn(describeNode, 'encode')
   expect(await stage.shell.ask(`cp -r zk://${stage.address}/a /b`)).toBe('Copied 3 nodes\n')
   expect(asked).toHaveBeenCalledTimes(3)
   await using chrooted = await ShellStage.connect(`${stage.address}/a`)

@@ -5,7 +5,7 @@ import type { PastNode } from '@tskeeper/history/past-tree'
 import { baseName, childPath, parentPath } from '@tskeeper/protocol'
 import * as layouts from '@tskeeper/protocol/layouts'
 import { isQueuePartName } from '@tskeeper/protocol/recipe-state'
-import type { LiveNode } from '../subtree/node-record.ts'
+import type { LiveNode } from '../subtree/read-nodes.ts'
 
 /** The reverted subtree at the target moment and now. */
 export interface RevertedTrees {

@@ -22,7 +22,8 @@ import {
 } from '../history/history-location.ts'
 import { hasReadableLocalDataDirectory } from '../history/local-data.ts'
 import type { PlanOutcome } from '../subtree/apply-plan.ts'
-import { absolutePathUnder, type LiveNode } from '../subtree/node-record.ts'
+import { absolutePathUnder } from '../subtree/node-record.ts'
+import type { LiveNode } from '../subtree/read-nodes.ts'
 import {
   COUNTERS_OPTION_HELP,
   type CounterCopyPolicy,

@@ -8,7 +8,7 @@ import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
 import type { HistoryLocation } from '../history/history-location.ts'
 import { queryHistory } from '../history/query-history.ts'
-import type { LiveNode } from '../subtree/node-record.ts'
+import type { LiveNode } from '../subtree/read-nodes.ts'
 import {
   type CounterRaise,
   type RequiredCounter,

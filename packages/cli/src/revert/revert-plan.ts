@@ -8,7 +8,7 @@ import { baseName, childPath, hasMaskedPasswordHash, PIN_NAME, parentPath, witho
 import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
 import { type PastTreeView, truncatedResponseError } from '../history/query-history.ts'
-import type { LiveNode } from '../subtree/node-record.ts'
+import type { LiveNode } from '../subtree/read-nodes.ts'
 import { isSameAcl } from '../subtree/subtree-diff.ts'
 import { maskPasswordHash } from '../text/acl-text.ts'
 import { aclChangeText, dataChangeText } from '../text/change-text.ts'

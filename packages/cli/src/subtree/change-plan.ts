@@ -61,6 +61,7 @@ export const BATCH_BYTES_MAX = 400_000
  * counter is above 0.
  */
 export function* batchItemsOf({ steps, raises = new Map() }: ChangePlan): Generator<BatchItem> {
+  if (raises.size === 0) return yield* steps.filter((step) => step.type !== 'set-acl')
   const parents = new Set(steps.flatMap(({ type, path }) => (type === 'create' ? [parentPath(path)] : [])))
   const waiting = new Map<string, CounterRaise>(raises)
   function* raise(path: string, createdCount: number): Generator<BatchItem> {
@@ -85,8 +86,10 @@ export function* batchesOf(units: Iterable<BatchItem>, batchSize: number = BATCH
   for (const unit of units) {
     // Count the path twice, because an item may become two operations.
     let bytes = 2 * Buffer.byteLength(unit.path)
-    if ('data' in unit)
-      bytes += (unit.data?.length ?? 0) + Buffer.byteLength(unit.acl?.map(({ scheme, id }) => scheme + id).join() ?? '')
+    if ('data' in unit) {
+      bytes += unit.data?.length ?? 0
+      for (const { scheme, id } of unit.acl ?? []) bytes += scheme.length + Buffer.byteLength(id)
+    }
     if (batch.length > 0 && (batch.length >= batchSize || byteCount + bytes > BATCH_BYTES_MAX)) {
       yield batch
       batch = []

@@ -89,9 +89,11 @@ export async function planSubtreeCopy(
   const top = wanted.get('/')
   const isTopUntouched = top !== undefined && !target.mayOverwrite && (await isReplaceable(target, present.get('/'), top))
   const keptAcls = new Set<string>()
+  const existing = paths.filter((path) => present.has(path))
   if (target.acls === 'protective')
-    await forEachConcurrently([...wanted], async ([path, record]) => {
-      if (!present.has(path) || !(target.mayOverwrite || (path === '/' && isTopUntouched))) return
+    await forEachConcurrently(existing, async (path) => {
+      const record = wanted.get(path)
+      if (record === undefined || !(target.mayOverwrite || (path === '/' && isTopUntouched))) return
       if ((await aclForExistingNode(target, path, record.acl)) !== null) return
       wanted.set(path, { ...record, acl: null })
       keptAcls.add(path)
@@ -109,16 +111,19 @@ export async function planSubtreeCopy(
       throw new ShellError(message, { code: 'BAD_EXPORT', path })
     }
     if (record === undefined || !isWritten) continue
-    const node = { path, data: record.data, acl: record.acl }
+    const { data, acl, mode } = record
     const pin = pins.get(path)
     if (pin !== undefined) steps.push(pin)
-    const kind = record.mode === undefined || (record.mode.mode === 'ttl' && !target.keepsTtls) ? {} : { kind: record.mode }
-    steps.push(stat === undefined ? { type: 'create', ...node, ...kind } : { type: 'set', ...node, oldLength: stat.dataLength })
+    if (stat !== undefined) steps.push({ type: 'set', path, data, acl, oldLength: stat.dataLength })
+    else if (mode === undefined || (mode.mode === 'ttl' && !target.keepsTtls)) steps.push({ type: 'create', path, data, acl })
+    else steps.push({ type: 'create', path, data, acl, kind: mode })
   }
   await refuseMissingTtlSupport(target, steps)
   if (target.mayOverwrite && !target.keepsTtls) await refuseExistingTtls(target, steps)
   const isTopKept = top !== undefined && hasContent(top) && !isTopUntouched && !target.mayOverwrite
-  const counters = Array.from(wanted, ([path, { counter, acl }]): RequiredCounter => {
+  // A leaf without a recorded counter has none to raise.
+  const counted = [...wanted].filter(([path, { counter }]) => counter !== null || children.has(path))
+  const counters = counted.map(([path, { counter, acl }]): RequiredCounter => {
     const stat = present.get(path)
     const below = children.get(path) ?? []
     // Creating each of these children raises the counter by one.
@@ -146,12 +151,12 @@ export async function planSubtreeCopy(
   const parent = present.get(parentPath(target.root))
   if (parent !== undefined && !present.has(target.root) && wanted.has(target.root))
     counters.push(await parentCounter(target, sequenceCounterOf(parent), source))
-  return { steps, existing: paths.filter((path) => path !== '/' && present.has(path)), isTopKept, counters, keptAcls }
+  return { steps, existing: existing.filter((path) => path !== '/'), isTopKept, counters, keptAcls }
 }
 
 /** Whether a relative path is a queue's timed pause, which counts from its node's ctime. */
 export function isTimedPause(path: string): boolean {
-  return path.split('/').includes(TIMED_PAUSE_NODE)
+  return path.includes(TIMED_PAUSE_NODE) && path.split('/').includes(TIMED_PAUSE_NODE)
 }
 
 /** Throws if the plan creates a TTL node, and the servers have none. */

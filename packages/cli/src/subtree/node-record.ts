@@ -5,7 +5,6 @@ import { exportLine } from '@tskeeper/history/export-line'
 import {
   type Acl,
   baseName,
-  childPath,
   counterAfterName,
   hasMaskedPasswordHash,
   OPEN_ACL,
@@ -26,9 +25,10 @@ import {
   detectClickHouseKeeperNodes,
   isClickHouseKeeperSession,
 } from './clickhouse-keeper.ts'
+import { type LiveNode, readNodes } from './read-nodes.ts'
 import type { ReadOnlyTreeClient } from './read-only-tree-client.ts'
 import { COUNTER_INCREMENTS_MAX, sequenceCounterOf } from './sequence-counters.ts'
-import { ignoreErrorCodes, type WalkedNode, walkTreeWithFetcher } from './tree-walk.ts'
+import { ignoreErrorCodes } from './tree-walk.ts'
 
 /** A Stat does not reveal containers and TTL nodes, so those count as persistent. */
 export type NodeKind = 'persistent' | 'ephemeral'
@@ -55,20 +55,12 @@ export interface NodeRecordWithStat extends NodeRecord {
   readonly stat: Stat
 }
 
-/** A node as the servers have it. */
-export interface LiveNode {
-  /** Null if the node has no data. */
-  readonly data: Uint8Array | null
-  readonly acl: readonly Acl[]
-  readonly stat: Stat
-}
-
 /** The options for reading a subtree. */
 export interface ReadSubtreeOptions {
   readonly operation: OperationOptions
   readonly hasAcl: boolean
   readonly hasCounters?: boolean
-  /** Whether TTL nodes get their `mode`. It costs a request for each node, and Apache's servers do not tell. */
+  /** Whether TTL nodes get their `mode`. Apache's servers do not tell. */
   readonly hasTtls?: boolean
   /** Called if the nodes' sequence counters are only estimates. */
   readonly warn?: (line: string) => void
@@ -105,16 +97,16 @@ export async function* readSubtree(
     if (masked !== undefined) options.onHidden?.(path)
     const implied = impliedCounter(children)
     const counter = Math.max(sequenceCounterOf(stat), keeperNodes === 'original' ? implied : 0)
-    yield {
+    const record = {
       path: relativePath(root, path),
       data,
       kind: nodeKindOfStat(stat),
-      ...ttlMode(ttlMs),
       acl: hasAcl ? openIfEmpty(withoutTemporaryEntries(acl)) : null,
       // Record a high counter even if the names imply it, because an import does not trust large numbers in names.
       counter: !hasCounters || (counter === implied && counter <= COUNTER_INCREMENTS_MAX) ? null : counter,
       stat,
     }
+    yield ttlMs === null ? record : { ...record, ...ttlMode(ttlMs) }
   }
 }
 
@@ -148,35 +140,6 @@ export async function readLiveSubtree(
 
 function ttlMode(ttlMs: number | null): Pick<NodeRecord, 'mode'> {
   return ttlMs === null ? {} : { mode: { mode: 'ttl', ttlMs } }
-}
-
-type ReadNode = LiveNode & WalkedNode & { readonly ttlMs: number | null }
-
-function readNodes(
-  client: ReadOnlyTreeClient,
-  root: string,
-  { operation, hasAcl, hasTtls }: ReadSubtreeOptions,
-  isOmitted: (path: string) => boolean,
-): AsyncGenerator<ReadNode> {
-  return walkTreeWithFetcher(root, async function read(path): Promise<ReadNode> {
-    const [{ data, isNull, stat }, names, list, ttlMs] = await Promise.all([
-      client.get(path, operation),
-      client.children(path, { ...operation, withPin: true }),
-      hasAcl ? client.getAcl(path, operation) : null,
-      hasTtls ? client.getTtlMs(path, operation) : null,
-    ])
-    // Read again if the node or its ACL was replaced between the requests, so that the data is never paired with the wrong ACL.
-    if (list !== null && (list.stat.czxid !== stat.czxid || list.stat.aversion !== stat.aversion)) return read(path)
-    const children = names.sort().map((name) => childPath(path, name))
-    return {
-      path,
-      data: isNull ? null : data,
-      acl: list?.acl ?? [],
-      stat,
-      ttlMs,
-      children: children.filter((each) => !isOmitted(each)),
-    }
-  })
 }
 
 /** The lowest sequence counter that a node can have, assuming that its children with numeric suffixes are sequential nodes. */
@@ -225,9 +188,9 @@ function relativePath(root: string, path: string): string {
 }
 
 /** One line of an export. */
-export function recordLine(record: NodeRecord): string {
-  const ttlMs = record.mode?.mode === 'ttl' ? (record.mode.ttlMs ?? null) : null
-  return exportLine({ ...record, isEphemeral: record.kind === 'ephemeral', ttlMs })
+export function recordLine({ path, data, kind, mode, acl, counter }: NodeRecord): string {
+  const ttlMs = mode?.mode === 'ttl' ? mode.ttlMs : null
+  return exportLine({ path, data, isEphemeral: kind === 'ephemeral', ttlMs, acl, counter })
 }
 
 /** Parses a line of an export. Throws a `ShellError` if it is invalid. `onIgnored` gets the names of unknown fields. */

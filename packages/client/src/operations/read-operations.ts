@@ -82,13 +82,16 @@ function describing<T>(pick: (node: NodeDescription) => T): Operation<undefined,
       writePath(out, request)
       out.writeInt(CONTAINER_QUESTION)
     },
-    decode: (input, request) =>
-      pick({
-        ...getAcl.decode(input, request),
+    decode: (input, request) => {
+      const { acl, stat } = getAcl.decode(input, request)
+      return pick({
+        acl,
+        stat,
         isContainer: input.remaining() === 0 ? null : input.readBoolean(),
         ttlMs: input.remaining() === 0 ? null : Number(input.readLong()),
         isValueUnpinned: input.remaining() === 0 ? null : input.readBoolean(),
-      }),
+      })
+    },
   }
 }
 

@@ -98,7 +98,8 @@ class ExportComparison {
 
   async *observe(records: AsyncIterable<NodeRecord>): AsyncGenerator<NodeRecord> {
     for await (const record of records) {
-      const hadData = this.earlier.get(record.path)
+      // Even a lookup in an empty map hashes the path.
+      const hadData = this.earlier.size === 0 ? undefined : this.earlier.get(record.path)
       this.nodes++
       if (hadData === false || (hadData && record.data?.length)) this.surviving++
       if (record.acl === null || !isOpenAcl(record.acl)) this.hasSecrets = true
