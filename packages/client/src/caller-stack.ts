@@ -74,6 +74,11 @@ export function expectingErrors<T>(call: () => T): T {
   }
 }
 
+/** Whether the running code was called within `expectingErrors`, and so by the library. */
+export function isLibraryCall(): boolean {
+  return isExpectingErrors
+}
+
 /**
  * Like `withCallerFrames`, for the `catch` block of an async method, where it costs successes nothing. Call it before the first `await`.
  */

@@ -36,7 +36,7 @@ export function installRecipeHooks(client: object, session: Session, chroot: Chr
     guard: (guard): RequestOptions => ({ [WRITE_GUARD_OPTION]: { serverPath: chroot.toServer(guard.path), ...guard } }),
     onDeletion: (path, listener) => session.deletions.add(chroot.toServer(path), listener),
     rethrow: session.errors.rethrow,
-    sessionErrorCount: () => session.errors.count,
+    sessionReport: () => session.errors.current,
     onSessionChange: (listener) => session.stateEmitter.onChange(listener),
     createContainer: (path, acl) =>
       session.request(createContainer, path, chroot.toServer(path), {
@@ -55,14 +55,7 @@ export function installRecipeHooks(client: object, session: Session, chroot: Chr
         [WRITE_GUARD_OPTION]: { path, serverPath, isTrusted, refusal },
       })
     },
-    watchChildren: (path, watch) => {
-      const serverPath = chroot.toServer(path)
-      // On servers before 3.9, a one-shot watch would replace the program's persistent one.
-      const isWatched = watches.has(serverPath)
-      if (isWatched) watch()
-      watch.isWaker = true
-      return session.request(getChildren, path, serverPath, undefined, isWatched ? null : watch)
-    },
+    listChildren: (path) => session.request(getChildren, path, chroot.toServer(path), undefined),
     justRead: (path) => {
       const read = session.connection?.lastRead
       return read?.serverPath === chroot.toServer(path) ? read.stat : null

@@ -6,8 +6,8 @@ import type { DataInput } from './data-encoding.ts'
 import type { ZooKeeperError } from './errors.ts'
 import type { OperationOptions } from './options.ts'
 import type { AclValue, CreatedNode } from './results.ts'
+import type { SessionReport } from './session/session-errors.ts'
 import type { Stat } from './stat.ts'
-import type { Waker } from './watch/waker.ts'
 
 /** A node's Stat, or null if it is missing. Without read permission: `own` for this session's ephemeral node, else `unreadable`. */
 export type FoundNode = Stat | null | 'own' | 'unreadable'
@@ -38,6 +38,8 @@ export interface WriteGuard {
 export interface DeletionListener {
   /** The client submits a delete of the node, alone or in a transaction. The returned function gets the request's error, or null. */
   onDelete(): (error: ZooKeeperError | null) => void
+  /** A delete, or any part of a transaction, has found the node missing. */
+  onMissing?(): void
   /** The client is about to close its session. */
   onClose(): void
 }
@@ -68,8 +70,8 @@ interface LockRequests {
     acl: readonly Acl[],
     mode: 'ephemeral-sequential' | 'persistent-sequential',
   ): Promise<CreatedNode>
-  /** Lists a directory whose path is known to be valid. Calls `watch` at its next change, or sooner. */
-  watchChildren(path: string, watch: Waker): Promise<string[]>
+  /** Lists a directory whose path is known to be valid. */
+  listChildren(path: string): Promise<string[]>
   /** Deletes the guard's node, which cannot have children. */
   deleteEphemeral(guard: WriteGuard): Promise<void>
 }
@@ -122,8 +124,8 @@ export interface RecipeHooks extends LockRequests, QueueRequests {
   onDeletion(path: string, listener: DeletionListener): () => void
   /** The rejection handler for public methods: see `SessionErrors`. */
   readonly rethrow: (error: unknown) => never
-  /** How many of the program's calls have rejected because a session was lost, or may have been. */
-  sessionErrorCount(): number
+  /** What the program has learned about the present session. The object stays up to date, and keeps referring to that session. */
+  sessionReport(): Readonly<SessionReport>
   /** Calls the listener after each `state` and `suspect` event. Returns a function that removes it. */
   onSessionChange(listener: () => void): () => void
   /** Returns the node's Stat if the client's most recent request was a read of that node, or else null. */

@@ -27,12 +27,6 @@ export class PersistentWatches {
     this.#adding = others === null ? new Map<string, number>() : others.#adding
   }
 
-  /** Whether the session has a persistent watch at exactly this path, or is adding one. */
-  has(serverPath: string): boolean {
-    if (this.#session.watches.table.hasPersistentAt(serverPath)) return true
-    return this.#adding.size > 0 && Object.keys(addWatch).some((mode) => this.#adding.has(`${mode} ${serverPath}`))
-  }
-
   async add(
     path: string,
     serverPath: string,

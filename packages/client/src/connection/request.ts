@@ -48,7 +48,7 @@ export class Request<Body, Result> implements RequestContent<Body> {
   xid = 0
   /** Who gets the outcome: the session's own callbacks, or a promise of the library or of the program. See `caller-stack.ts`. */
   recipient: 'session' | 'library' | 'program' = 'session'
-  /** Gets the error that the program gets. Null unless the program is the recipient. */
+  /** Gets the error before the recipient does: see `SessionErrors`. Null for the session's own requests. */
   errorObserver: { note(error: ZooKeeperError): void } | null = null
   /** Whether this is a linearizable read, which must be preceded by a `ReadFence`. */
   isLinearizable = false

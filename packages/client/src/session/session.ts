@@ -161,6 +161,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     this.#liveness = new SessionLiveness(settings.runtime, (isSuspect) => {
       this.stateEmitter.emitSuspect(isSuspect)
       if (isSuspect) this.#lossDetector.review()
+      else this.errors.noteSurvival()
     })
     this.#closer = new SessionCloser(this, settings.runtime, this.#liveness)
     this.#context = {
@@ -268,7 +269,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     return new Promise((resolve, reject) => {
       const request = new Request(operation, path, serverPath, body, watch, resolve, reject) as unknown as AnyRequest
       request.recipient = showsCaller ? 'program' : 'library'
-      if (showsCaller) request.errorObserver = this.errors
+      request.errorObserver = showsCaller ? this.errors.ofProgram : this.errors.ofLibrary
       request.credentialCount = this.#auth.count
       if (operation.isWrite) this.pathWrites.record(request)
       if (options.linearizable === true) request.isLinearizable = !operation.isWrite
@@ -277,7 +278,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
       if (request.guard?.isTrusted === true) this.#ready?.guards.pass(request)
       const tracing = this.#runtime.tracing
       if (tracing?.isEnabled === true) this.#trace(request)
-      if (operation.isWrite) this.deletions.submitted(request)
+      this.deletions.submitted(request)
       const deadlineMs = normalizeDeadlineMs(options.deadlineMs ?? this.settings.requestTimeoutMs)
       if (deadlineMs !== null || options.signal !== undefined) {
         applySignalAndDeadline(request, options, deadlineMs, this.#runtime)
@@ -478,6 +479,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     if (!grant.isReadOnly) this.#isGlobal = true
     this.#selector.onSessionGranted(grant.timeoutMs)
     this.#liveness.begin(grant.timeoutMs)
+    this.errors.noteSurvival()
     const proceed = (): void => this.#becomeReady(connection, grant)
     if (this.#login === null) proceed()
     else if (connection.isOpen) this.#login.start(connection, grant.timeoutMs, proceed)
@@ -632,6 +634,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   }
 
   #expire(cause: ZooKeeperError): void {
+    this.errors.noteExpiry()
     if (this.#closer.isClosing) return this.#finish('expired', cause)
     if (!this.settings.renewSession) return this.#expireForGood(cause)
     this.#logger.warn('the session has expired; starting a new one', { sessionId: hexText(this.#sessionId), error: cause })
@@ -642,6 +645,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     this.#requestRecovery.abandon(cause)
     this.#waiting.abandon('SESSION_EXPIRED', cause)
     this.watches.endOneShots()
+    this.errors.noteRenewal()
     this.#sessionId = 0n
     this.#password = EMPTY_SESSION_PASSWORD
     this.#isGlobal = false

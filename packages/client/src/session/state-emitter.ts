@@ -1,6 +1,7 @@
 import { type Logger } from '@tskeeper/protocol/basics'
 import { callAndLogFailure } from '../callback-errors.ts'
 import { notifyInOrder } from '../caller-stack.ts'
+import { LinkedList } from '../linked-list.ts'
 import type { StateChange } from '../state.ts'
 import { withJson } from '../to-json.ts'
 
@@ -14,7 +15,7 @@ export class StateEmitter {
   readonly #logger: Logger
   readonly #stateListeners = new Set<Listener<StateChange>>()
   readonly #suspectListeners = new Set<Listener<boolean>>()
-  readonly #changeListeners = new Set<Listener<unknown>>()
+  readonly #changeListeners = new LinkedList<Listener<unknown>>()
 
   constructor(logger: Logger) {
     this.#logger = logger
@@ -32,8 +33,7 @@ export class StateEmitter {
 
   /** Listens to both events, ahead of the program's listeners. */
   onChange(listener: () => void): () => void {
-    this.#changeListeners.add(listener)
-    return () => this.#changeListeners.delete(listener)
+    return this.#changeListeners.add(listener)
   }
 
   emitState(change: StateChange): void {
@@ -45,7 +45,7 @@ export class StateEmitter {
   }
 
   #call<T>(listeners: ReadonlySet<Listener<T>>, value: T): void {
-    for (const listener of [...this.#changeListeners, ...listeners])
+    for (const listener of [...this.#changeListeners.values(), ...listeners])
       callAndLogFailure(this.#logger, 'a listener of the client failed', () => listener(value))
   }
 }

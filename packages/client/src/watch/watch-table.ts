@@ -100,10 +100,6 @@ export class WatchTable {
     return this.persistentFor(type, path, found)
   }
 
-  hasPersistentAt(path: string): boolean {
-    return this.#tables.persistent.has(path) || this.#tables['persistent-recursive'].has(path)
-  }
-
   /** Calls and removes the wakers among a path's child watches. */
   #wake(path: string): void {
     const found = new Set<WatchFn>()

@@ -1,4 +1,5 @@
 import type { ZooKeeper } from '@tskeeper/client'
+import { isLibraryCall } from '@tskeeper/client/internal/caller-stack'
 import { cancellationOf, unlessAborted, type WaitOptions, withDefaultDeadline } from '../session/cancellation.ts'
 import { isSessionExpiredError, untilConnected } from '../session/retry.ts'
 import {
@@ -40,9 +41,9 @@ export function tryAcquireLease(
   return contend(zk, options, blocker, withDefaultDeadline(zk, wait), false, asItIs)
 }
 
-/** As `acquireLease`, for a lease that goes to the program. */
+/** As `acquireLease`, for a lease that goes to the program. A recipe that calls `Lock.acquire` takes care of a loss itself. */
 export function acquireForProgram(...[zk, options, blocker, wait]: Parameters<typeof acquireLease>): Promise<HeldLease> {
-  return contend(zk, options, blocker, wait, true, forProgram) as Promise<HeldLease>
+  return contend(zk, options, blocker, wait, true, isLibraryCall() ? forRecipe : forProgram) as Promise<HeldLease>
 }
 
 /** As `tryAcquireLease`, for a lease that goes to the program. */
@@ -53,6 +54,7 @@ export function tryAcquireForProgram(
 }
 
 const asItIs = (_: ZooKeeper, lease: NodeLease): NodeLease => lease
+const forRecipe = (_: ZooKeeper, lease: NodeLease): HeldLease => HeldLease.lent(lease)
 const forProgram = (zk: ZooKeeper, lease: NodeLease): HeldLease => HeldLease.acquired(zk, lease)
 
 /** A free lock never reads `cancellation.signal`, whose creation would cost more than a request. */

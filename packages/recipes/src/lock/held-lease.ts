@@ -1,7 +1,8 @@
 // The lease that a program holds. It wraps the lease that the recipes work with, and so can tell whether the program has looked at it.
 //
 // A block under `await using` that never looks at its lease would overlap with the next holder, and end as if all was well. So disposing
-// rejects with `LEASE_LOST`, unless the program knows of the loss, or takes care of it.
+// rejects with `LEASE_LOST`, unless the program knows of the loss, or takes care of it. A program that has looked at the lease relies on
+// the signal, so it is told only of a deletion that the signal has missed.
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
@@ -16,16 +17,17 @@ export interface InnerLease extends Lease {
   readonly hasToken?: boolean
   /** Whether a call has rejected because this lease was lost. Only a lease that several acquisitions share knows that. */
   readonly isLossReported?: boolean
+  /** The same as `signal.aborted`, for a lease that creates its signal on demand. */
+  readonly isOver?: boolean
   startAudit(): () => Promise<Loss> | Loss
   toJSON(key?: string): object
 }
 
 /** What a disposal needs to report a loss. */
-interface Unwatched {
-  readonly zk: ZooKeeper
+interface Audit {
   readonly verdict: () => Promise<Loss> | Loss
-  /** The client's `sessionErrorCount` at the grant. */
-  readonly sessionErrorCount: number
+  /** For the session of the grant. */
+  readonly session: { readonly isLossReported: boolean }
 }
 
 export class HeldLease implements Lease {
@@ -34,12 +36,13 @@ export class HeldLease implements Lease {
   static readonly #addParts = makeOwnGetters(this.prototype, 'leases')
 
   readonly #inner: InnerLease
-  /** Null once the program has looked at the lease, and for a lease that it has not acquired itself. */
-  #unwatched: Unwatched | null
+  /** Null if a disposal only releases: the program has not acquired the lease itself, or a recipe has taken over, or it is disposed of. */
+  #audit: Audit | null
+  #wasLookedAt = false
 
-  private constructor(inner: InnerLease, unwatched: Unwatched | null) {
+  private constructor(inner: InnerLease, audit: Audit | null) {
     this.#inner = inner
-    this.#unwatched = unwatched
+    this.#audit = audit
     HeldLease.#addFields(this)
     if (inner.hasToken !== false) HeldLease.#addToken(this)
     if (inner.lockLeases !== undefined) HeldLease.#addParts(this)
@@ -47,7 +50,7 @@ export class HeldLease implements Lease {
 
   /** For a lease that the program has acquired. */
   static acquired(zk: ZooKeeper, inner: InnerLease): HeldLease {
-    return new HeldLease(inner, { zk, verdict: inner.startAudit(), sessionErrorCount: hooksOf(zk).sessionErrorCount() })
+    return new HeldLease(inner, { verdict: inner.startAudit(), session: hooksOf(zk).sessionReport() })
   }
 
   /** For a lease that a recipe holds and shows to the program, such as the term of a leader. */
@@ -57,7 +60,9 @@ export class HeldLease implements Lease {
 
   /** The recipes' own lease, or null for a program's own kind of lease. Its caller takes care of a loss. */
   static unwrap(lease: Lease): InnerLease | null {
-    return #inner in lease ? lease.#look() : null
+    if (!(#inner in lease)) return null
+    lease.#audit = null
+    return lease.#inner
   }
 
   get path(): string {
@@ -84,24 +89,26 @@ export class HeldLease implements Lease {
     return this.#look().toJSON(key)
   }
 
-  [Symbol.asyncDispose](): Promise<void> {
-    const unwatched = this.#unwatched
-    this.#unwatched = null
-    return unwatched === null ? this.release() : this.#releaseAndReport(unwatched)
+  /** A field, so that `{ ...lease }` has it. */
+  readonly [Symbol.asyncDispose] = (): Promise<void> => {
+    const audit = this.#audit
+    this.#audit = null
+    if (audit === null || (this.#wasLookedAt && showsLoss(this.#inner))) return this.release()
+    return this.#releaseAndReport(audit)
   }
 
-  async #releaseAndReport({ zk, verdict, sessionErrorCount }: Unwatched): Promise<void> {
+  async #releaseAndReport({ verdict, session }: Audit): Promise<void> {
     const wasReported = this.#inner.isLossReported === true
-    const wasSessionLossReported = hooksOf(zk).sessionErrorCount() > sessionErrorCount
+    const knowsOfSessionLoss = this.#wasLookedAt || session.isLossReported
     await this.release()
     const loss = await verdict()
     if (loss === null || wasReported) return
     // Only a deleted node is no loss of the session.
-    if (loss.code === 'NO_NODE' || !wasSessionLossReported) throw leaseLostError('block', this.#inner.path, loss)
+    if (loss.code === 'NO_NODE' || !knowsOfSessionLoss) throw leaseLostError('block', this.#inner.path, loss)
   }
 
   #look(): InnerLease {
-    this.#unwatched = null
+    this.#wasLookedAt = true
     return this.#inner
   }
 }
@@ -128,6 +135,10 @@ export async function withLease<T, L extends Lease>(acquiring: Promise<L>, task:
 /** Starts the audit of any lease. Call the returned function after the release. A program's own kind of lease is judged by its signal. */
 export function auditLease(lease: Lease): () => Promise<Loss> | Loss {
   return HeldLease.unwrap(lease)?.startAudit() ?? (() => lossShownBy(lease.signal))
+}
+
+function showsLoss(lease: InnerLease): boolean {
+  return lease.isOver !== false && lossShownBy(lease.signal) !== null
 }
 
 function lossShownBy({ reason }: AbortSignal): Loss {

@@ -1,17 +1,16 @@
 // The lease of one ephemeral node. Locks, permits, elections and a queue's claims all hold their nodes with it.
 //
-// A lease ends when its holder releases it, when its session may have expired, or when its node is deleted. A task that runs under it also
-// needs a *verdict*: did the lease last until the holder ended it? The signal cannot tell. It aborts on a mere suspicion, and misses a
-// deletion whose event has not arrived. But a lock never reuses a node's name, so the outcome of the holder's own delete is evidence, and
-// costs no further request:
+// A lease ends when its holder releases it, when its session may have expired, or when its node is deleted. It watches the node only once it
+// is `UNWATCHED_MS` old, so an earlier deletion shows late, or only in the verdict of its `LeaseAudit`.
 //
-//   the delete succeeds                                       kept
-//   the node is missing                                       lost, unless an unanswered delete of this client explains it
-//   the session has expired                                   lost
-//   no reply, but the session was certainly alive at the end  kept
-//   no reply, and the session was suspect at the end          lost, unless the client is connected and gets a reply soon
+// Three things change independently. The signal is aborted once. The audit is off, collecting or decided. The node is:
+//
+//   held        the holder has sent nothing that deletes it
+//   deleting    the holder has sent a transaction that deletes it. If that fails, the node may still exist
+//   exchanging  `exchange` is replacing it
+//   left        it is known to be gone, or `release` is deleting it. This state is final
 
-import { isZooKeeperError, retries, type TimerHandle, TransactionError, ZooKeeperError } from '@tskeeper/client'
+import { isZooKeeperError, retries, type TimerHandle, ZooKeeperError } from '@tskeeper/client'
 import * as checks from '@tskeeper/client/internal/argument-checks'
 import { withCallerFrames } from '@tskeeper/client/internal/caller-stack'
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
@@ -19,18 +18,25 @@ import { LEASE_METHOD_SIGNATURES } from '../argument-rules.ts'
 import { childPath } from '../nodes/directory.ts'
 import { awaitCleanup, type CleanupOptions } from '../session/cancellation.ts'
 import { LeaseLossSignal } from '../session/lease-loss-signal.ts'
-import { isSessionExpiredError, retryInSession } from '../session/retry.ts'
+import { retryInSession } from '../session/retry.ts'
 import { sessionLossError, sessionStatus, untilDoneOrSessionMayHaveExpired } from '../session/session-monitor.ts'
 import { getOrStat, type SeenNode } from '../session/shared-watch.ts'
 import { type ContenderNode, deleteContender, forgetContender, isContenderLost } from '../wait-queue/contender-node.ts'
 import type { InnerLease } from './held-lease.ts'
 import { type Loss, leaseAsJson } from './lease.ts'
-
-/** How long a connected client waits for evidence. After a process pause, that includes the time to replace its stale connection. */
-const EVIDENCE_WAIT_MS = 2_000
+import { LeaseAudit, nodeGoneError } from './lease-audit.ts'
 
 /** A lease watches its node from this age on. Most leases end earlier, and a watch would add a request and an event to each. */
 export const UNWATCHED_MS = 100
+
+type NodeState =
+  | { readonly name: 'held' }
+  | { readonly name: 'deleting'; readonly transaction: Promise<unknown> }
+  | { readonly name: 'exchanging'; readonly exchange: Promise<unknown> }
+  | { readonly name: 'left'; readonly done: Promise<void> }
+
+const HELD: NodeState = { name: 'held' }
+const GONE: NodeState = { name: 'left', done: Promise.resolve() }
 
 /** A lease that is backed by one ephemeral node. */
 export class NodeLease implements InnerLease {
@@ -43,17 +49,8 @@ export class NodeLease implements InnerLease {
   #stopMonitoring: (() => void) | null = null
   /** Set until the lease watches its node or ends. */
   #watchTimer: TimerHandle | null = null
-  #released: Promise<void> | null = null
-  #exchanging: Promise<unknown> | null = null
-  /** The holder's latest transaction that deletes the node. */
-  #deleting: Promise<unknown> | null = null
-  /** Set from `startAudit` until there is a verdict. */
-  #stopAuditing: (() => void) | null = null
-  #verdict: Loss | undefined
-  #verdictWaiters: ((loss: Loss) => void)[] | null = null
-  #wasAliveAtRelease = false
-  /** Whether a delete of this client has got no reply. */
-  #mayHaveDeleted = false
+  #state: NodeState = HELD
+  readonly #audit: LeaseAudit
 
   static {
     checks.checkMethods(
@@ -80,6 +77,7 @@ export class NodeLease implements InnerLease {
     this.#onGone = onGone
     this.#node = node
     this.#fencingToken = fencingToken
+    this.#audit = new LeaseAudit(node.zk, node.path, (verdict) => this.#noteVerdict(verdict))
     this.#updateMonitoring()
     this.#noteSessionStatus()
     if (!this.#loss.hasEnded) this.#watchWhenOld()
@@ -108,11 +106,10 @@ export class NodeLease implements InnerLease {
   }
 
   release(options?: CleanupOptions): Promise<void> {
-    this.#noteRelease()
+    this.#audit.noteEnd()
     this.#loss.release(this.path)
     this.#updateMonitoring()
-    this.#released ??= withCallerFrames(this.#leave())
-    return awaitCleanup(this.#node.zk, `the release of ${this.path}`, options, this.#released)
+    return awaitCleanup(this.#node.zk, `the release of ${this.path}`, options, this.#leave())
   }
 
   toJSON(key?: string): object {
@@ -132,14 +129,14 @@ export class NodeLease implements InnerLease {
 
   /** Records that the node is gone, so that `release` does not delete a newer node at the same path. */
   noteDeleted(): void {
-    this.#released ??= Promise.resolve()
-    this.#noteMissing()
+    if (this.#state.name !== 'left') this.#state = GONE
+    this.#audit.onMissing()
     forgetContender(this.#node)
   }
 
   /** Registers the holder's own transaction that deletes the node. If it succeeds, the holder calls `noteDeleted` and `release`. */
   deletedBy<T>(transaction: Promise<T>): Promise<T> {
-    this.#deleting = transaction
+    if (this.#state.name === 'held' || this.#state.name === 'deleting') this.#state = { name: 'deleting', transaction }
     return transaction
   }
 
@@ -151,7 +148,7 @@ export class NodeLease implements InnerLease {
     const { zk, options, sessionId } = this.#node
     const path = childPath(options.directory, name)
     this.signal.throwIfAborted()
-    this.#noteRelease()
+    this.#audit.noteEnd()
     const exchanging = retryInSession(zk, null, async () => {
       try {
         const { data, acl } = options
@@ -162,24 +159,25 @@ export class NodeLease implements InnerLease {
       }
       return zk.exists(path)
     })
-    this.#exchanging = exchanging
+    this.#state = { name: 'exchanging', exchange: exchanging }
     // End this lease before the request is sent, because other clients may acquire the lock long before the reply arrives.
     this.#lose(new ZooKeeperError('ABORTED', `${this.path} was exchanged for ${path}`, { path: this.path }))
     const stat = await exchanging
     if (zk.sessionId !== sessionId) throw new ZooKeeperError('SESSION_EXPIRED', 'the session has expired')
-    if (stat?.ephemeralOwner !== sessionId) throw gone(this.path)
+    if (stat?.ephemeralOwner !== sessionId) throw nodeGoneError(this.path)
     this.noteDeleted()
     return new NodeLease({ zk, path, name, options, sessionId, czxid: stat.czxid }, this.#fencingToken)
   }
 
-  /** Deletes the node. Waits for a pending `exchange` first, which needs the node for retries and deletes it on success. */
+  /** Deletes the node, once. Waits for a pending `exchange` first, which needs the node for retries and deletes it on success. */
   #leave(): Promise<void> {
     const node = this.#node
-    const leaving = this.#exchanging?.then(
-      () => forgetContender(node),
-      () => deleteContender(node),
-    )
-    return leaving === undefined ? deleteContender(node) : untilDoneOrSessionMayHaveExpired(node.zk, node.sessionId, leaving)
+    const state = this.#state
+    if (state.name === 'left') return state.done
+    const leaving = state.name === 'exchanging' ? deleteAfterExchange(node, state.exchange) : deleteContender(node)
+    const done = withCallerFrames(leaving)
+    this.#state = { name: 'left', done }
+    return done
   }
 
   #lose(reason: unknown): void {
@@ -191,7 +189,7 @@ export class NodeLease implements InnerLease {
 
   #updateMonitoring(): void {
     if (this.#loss.hasEnded) this.#cancelWatchTimer()
-    if (!this.#loss.hasEnded || this.#stopAuditing !== null)
+    if (!this.#loss.hasEnded || this.#audit.state === 'collecting')
       this.#stopMonitoring ??= hooksOf(this.#node.zk).onSessionChange(this.#checkSession)
     else if (this.#stopMonitoring !== null) {
       this.#stopMonitoring()
@@ -204,9 +202,7 @@ export class NodeLease implements InnerLease {
     const status = sessionStatus(zk, sessionId)
     if (status === 'alive') return
     const reason = sessionLossError(zk, status)
-    // An expiry that precedes any suspicion was forced, and may have happened while the task ran.
-    if (this.#wasAliveAtRelease && !isSessionExpiredError(reason)) this.#decide(null)
-    else if (status === 'ended') this.#decide(reason)
+    this.#audit.noteSession(status, reason)
     this.#lose(reason)
   }
 
@@ -233,7 +229,7 @@ export class NodeLease implements InnerLease {
       this.isOver ? Promise.resolve(null) : getOrStat(zk, path, { watch, retry: retries.none }).catch(nullIfMissing)
     while (!this.isOver) {
       // If the holder is deleting the node, await that reply, which follows the watch event. Rereading the node would be no faster.
-      if (this.#deleting !== null && (await this.#deleting.then(isTrue, isFalse))) return
+      if (this.#state.name === 'deleting' && (await this.#state.transaction.then(isTrue, isFalse))) return
       const fired = new Promise<void>((resolve) => (wake = resolve))
       const node = await retryInSession(zk, null, read)
       if (node?.stat.czxid === czxid) await fired
@@ -242,7 +238,7 @@ export class NodeLease implements InnerLease {
         if (node !== null) hooksOf(zk).forgetWatch(path, watch)
         if (this.isOver) return
         this.noteDeleted()
-        this.#lose(gone(path))
+        this.#lose(nodeGoneError(path))
         this.#onGone?.()
       }
     }
@@ -252,71 +248,34 @@ export class NodeLease implements InnerLease {
 
   /** Begins to collect evidence, unless it has already. Call the returned function after the release, for the verdict. */
   startAudit(): () => Promise<Loss> | Loss {
-    const { zk, path } = this.#node
-    if (this.#verdict === undefined && this.#stopAuditing === null) {
-      this.#stopAuditing = hooksOf(zk).onDeletion(path, {
-        onDelete: () => (error) => this.#noteDeleteOutcome(error),
-        onClose: () => this.#decide(this.#wasAliveAtRelease || !zk.isSuspect ? null : unconfirmed(path)),
-      })
+    if (this.#audit.state === 'off') {
+      this.#audit.start()
       // The lease may have been lost just after the grant.
       this.#updateMonitoring()
       if (this.#loss.hasEnded) this.#noteSessionStatus()
-      if (this.#released !== null) this.#noteMissing()
+      if (this.#state.name === 'left') this.#audit.onMissing()
     }
-    return () => {
-      if (this.#wasAliveAtRelease) this.#decide(null)
-      return this.#verdict === undefined ? this.#awaitEvidence(null) : this.#verdict
-    }
+    return () => this.#audit.verdict()
   }
 
-  /** The verdict so far, for an audited lease in doubt whose node other acquisitions still need. Only the leader knows if it exists. */
+  /** See `LeaseAudit.confirm`. */
   confirm(): Promise<Loss> | Loss {
-    if (this.#verdict !== undefined) return this.#verdict
-    const { zk, path } = this.#node
-    return this.#awaitEvidence(retryInSession(zk, null, () => zk.transaction().check(path, -1).commit()))
+    return this.#audit.confirm()
   }
 
-  /** The holder ends the lease, and is about to delete the node. */
-  #noteRelease(): void {
-    if (this.#stopAuditing !== null) this.#wasAliveAtRelease ||= !this.#node.zk.isSuspect
-  }
-
-  #noteDeleteOutcome(error: ZooKeeperError | null): void {
-    if (error === null || isSessionExpiredError(error)) this.#decide(error)
-    else if (error.mayHaveBeenApplied) this.#mayHaveDeleted = true
-    // A transaction may have missed another node. If it missed this one, the release will, too.
-    else if (error.code === 'NO_NODE' && !(error instanceof TransactionError)) this.#noteMissing()
-  }
-
-  #noteMissing(): void {
-    if (this.#stopAuditing !== null) this.#decide(this.#mayHaveDeleted ? null : gone(this.path))
-  }
-
-  #awaitEvidence(check: Promise<unknown> | null): Promise<Loss> {
-    const { zk, path } = this.#node
-    return new Promise((resolve) => {
-      const timer = zk.runtime.timers.after(zk.state === 'connected' ? EVIDENCE_WAIT_MS : 0, () => resolve(unconfirmed(path)))
-      const finish = (loss: Loss): void => {
-        timer.cancel()
-        resolve(loss)
-      }
-      ;(this.#verdictWaiters ??= []).push(finish)
-      check?.then(
-        () => finish(null),
-        (error: unknown) => (isZooKeeperError(error, 'NO_NODE') ? this.#noteMissing() : finish(unconfirmed(path, error))),
-      )
-    })
-  }
-
-  /** Only the first verdict of an audit counts. */
-  #decide(verdict: Loss): void {
-    if (this.#stopAuditing === null) return
-    this.#stopAuditing()
-    this.#stopAuditing = null
-    this.#verdict = verdict
+  /** The audit can learn of a deletion before the watch does, for example from a transaction that the lease's node fences. */
+  #noteVerdict(verdict: Loss): void {
+    if (verdict?.code === 'NO_NODE') this.#loss.abort(verdict)
     this.#updateMonitoring()
-    for (const waiter of this.#verdictWaiters ?? []) waiter(verdict)
   }
+}
+
+function deleteAfterExchange(node: ContenderNode, exchange: Promise<unknown>): Promise<void> {
+  const leaving = exchange.then(
+    () => forgetContender(node),
+    () => deleteContender(node),
+  )
+  return untilDoneOrSessionMayHaveExpired(node.zk, node.sessionId, leaving)
 }
 
 const isTrue = (): boolean => true
@@ -330,14 +289,5 @@ function nullIfMissing(error: unknown): null {
 function asLoss(error: unknown, path: string): unknown {
   return isContenderLost(error)
     ? new ZooKeeperError('SESSION_EXPIRED', 'the session has expired', { cause: error })
-    : gone(path, error)
-}
-
-function gone(path: string, cause?: unknown): ZooKeeperError {
-  return new ZooKeeperError('NO_NODE', `another client deleted ${path}`, { path, cause })
-}
-
-function unconfirmed(path: string, cause?: unknown): ZooKeeperError {
-  const message = `the session may have expired, and no server has confirmed that ${path} still existed`
-  return new ZooKeeperError('CONNECTION_LOSS', message, { path, cause })
+    : nodeGoneError(path, error)
 }

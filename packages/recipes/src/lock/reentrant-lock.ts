@@ -124,6 +124,8 @@ export class ReentrantLock {
         hold.isLossReported = true
         throw lost(this.path, lease)
       }
+      // Only the last release deletes the node, so the others could not find out that it is missing.
+      if (hold.entries > 1) nodeLeaseOf(lease)?.watchNow()
       return HeldLease.acquired(this.#zk, new Entry(this.#zk, lease, hold, () => this.#leave(owner, hold)))
     } catch (error) {
       await untilDoneOrAborted(cancellation.signal, this.#leave(owner, hold))
@@ -228,8 +230,8 @@ class Entry implements InnerLease {
   }
 
   release(options?: CleanupOptions): Promise<void> {
-    const shared = HeldLease.unwrap(this.#lease)
-    if (this.#left === null && shared instanceof NodeLease && this.#hold.entries > 1)
+    const shared = nodeLeaseOf(this.#lease)
+    if (this.#left === null && shared !== null && this.#hold.entries > 1)
       this.#earlyVerdict = this.signal.aborted ? shared.confirm() : null
     this.#left ??= withCallerFrames(this.#leave())
     return awaitCleanup(this.#zk, `the release of ${this.path}`, options, this.#left)
@@ -252,6 +254,11 @@ class Entry implements InnerLease {
   [Symbol.asyncDispose](): Promise<void> {
     return this.release()
   }
+}
+
+function nodeLeaseOf(lease: Lease): NodeLease | null {
+  const inner = HeldLease.unwrap(lease)
+  return inner instanceof NodeLease ? inner : null
 }
 
 function lost(path: string, lease: Lease): ZooKeeperError {

@@ -41,7 +41,8 @@ import { HeldLease, type InnerLease, withLease } from './held-lease.ts'
 import { JointLease } from './joint-lease.ts'
 import { type Lease, releaseLeaseOnDispose } from './lease.ts'
 import { NodeLease } from './node-lease.ts'
-import { createPermits, type SemaphoreLayout, type TentativePermits, tryShortcut } from './permit-shortcut.ts'
+import { type SemaphoreLayout, type TentativePermits, tryShortcut } from './permit-shortcut.ts'
+import { exchangeTurnForPermits, turnLostError } from './permits-for-turn.ts'
 import { RequestOrder } from './semaphore-requests.ts'
 
 /** Options of a semaphore. */
@@ -253,7 +254,7 @@ export class Semaphore {
     const { turn, hasWaited: hasQueued } = await this.#untilTurn(tentative.nodes, order, signal)
     await using _ = releaseLeaseOnDispose(turn, signal)
     return await this.#retryAtQuota(signal, async () => {
-      const hasWaited = await this.#untilPermitsFree(permits, turn.signal, cancellation)
+      const hasWaited = await this.#untilPermitsFree(permits, turn, cancellation)
       order.setContended(hasQueued || hasWaited)
       return this.#takeInTurn(permits, turn, signal)
     })
@@ -264,7 +265,7 @@ export class Semaphore {
     tentative: readonly ContenderNode[],
     order: RequestOrder,
     signal: AbortSignal,
-  ): Promise<{ turn: Lease; hasWaited: boolean }> {
+  ): Promise<{ turn: NodeLease; hasWaited: boolean }> {
     // The client's first waiter keeps its tentative permits until it is in the wait queue, so that no later shortcut overtakes it.
     const placeholders = [...tentative]
     const withdraw = (): void => {
@@ -279,7 +280,7 @@ export class Semaphore {
       hasWaited = true
       return true
     }
-    const join = async (): Promise<Lease> => {
+    const join = async (): Promise<NodeLease> => {
       const isBehind = await unlessAborted(signal, order.isBehind)
       const joining = acquireLease(this.#zk, this.#layout.requests, onPredecessor, { signal })
       // Creates keep their order once their directory exists, so only the first request makes the next one wait for its reply.
@@ -304,14 +305,14 @@ export class Semaphore {
   }
 
   /** Returns whether it had to wait. */
-  async #untilPermitsFree(permits: number, turnSignal: AbortSignal, cancellation: Cancellation): Promise<boolean> {
+  async #untilPermitsFree(permits: number, turn: NodeLease, cancellation: Cancellation): Promise<boolean> {
     const { signal } = cancellation
     const { directory } = this.#layout.permits
     const waiterCount = cancellation.lastSighting()?.waiterCount ?? 1
-    const lost = untilAborted(turnSignal)
+    const lost = untilAborted(turn.signal)
     for (let hasWaited = false; ; hasWaited = true) {
       const leases = await watchChildren(this.#zk, directory, signal)
-      if (turnSignal.aborted) throw this.#turnLostError(turnSignal)
+      if (turn.isOver) throw turnLostError(turn, turn.signal.reason)
       if (leases === null || this.#count(leases.value) + permits <= this.permitsMax) return hasWaited
       const oldest = layouts.parseWaitQueue(leases.value, [layouts.LEASE_MARKER])[0]?.name ?? leases.value[0] ?? ''
       cancellation.lastSeenWaitQueue = { head: childPath(directory, oldest), waiterCount }
@@ -319,21 +320,9 @@ export class Semaphore {
     }
   }
 
-  /**
-   * Creates permits that the caller has found free during its turn, and ends the turn. One check of the turn after the last create
-   * is enough, because the event for a lost turn arrives before the reply to any later create.
-   */
-  async #takeInTurn(permits: number, turn: Lease, signal: AbortSignal): Promise<InnerLease> {
-    const nodes = await createPermits(this.#zk, this.#layout.permits, permits, signal).catch((error: unknown) => {
-      throw turn.signal.aborted && !signal.aborted ? this.#turnLostError(turn.signal) : error
-    })
-    if (turn.signal.aborted) {
-      await untilDoneOrAborted(signal, Promise.all(nodes.map(deleteContender)))
-      throw this.#turnLostError(turn.signal)
-    }
-    // The next waiter need not wait for the check of the path. A failed release is logged and retried.
-    turn.release().catch(() => undefined)
-    return this.#hold(nodes, signal)
+  /** Takes permits that the caller has found free during its turn, and ends the turn. */
+  async #takeInTurn(permits: number, turn: NodeLease, signal: AbortSignal): Promise<InnerLease> {
+    return this.#hold(await exchangeTurnForPermits(this.#zk, this.#layout.permits, turn, permits, signal), signal)
   }
 
   #join(permits: readonly NodeLease[]): JointLease {
@@ -354,10 +343,6 @@ export class Semaphore {
       await untilDoneOrAborted(signal, lease.release())
       throw error
     }
-  }
-
-  #turnLostError(turnSignal: AbortSignal): PlaceLostError {
-    return new PlaceLostError(`the internal lock of ${this.path} was lost`, { cause: turnSignal.reason })
   }
 
   #checkPermits(permits: number): number {

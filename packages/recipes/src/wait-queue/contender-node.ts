@@ -4,6 +4,7 @@
 // release wakes one client and not all.
 
 import { type Acl, type CreatedNode, type DataInput, ZooKeeper } from '@tskeeper/client'
+import { LinkedList } from '@tskeeper/client/internal/linked-list'
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { warn } from '@tskeeper/client/internal/warning-logger'
 import * as layouts from '@tskeeper/protocol/layouts'
@@ -17,12 +18,6 @@ import { WAIT_QUEUE_MARKERS } from './node-name-layout.ts'
 import { compareSequence, parseSequentialName, type SequentialName } from './sequence.ts'
 
 const { SEQUENCE_DIGITS, SEQUENCE_MAX } = layouts
-
-/**
- * How long a lease relies on the watch of its directory. That watch can fall silent: servers drop its event if the client may no
- * longer read the directory.
- */
-export const DIRECTORY_WATCH_MS = 100
 
 /** The directory of a wait queue, and the node to create in it. */
 export interface WaitQueueOptions {
@@ -63,6 +58,8 @@ export interface ContenderNode {
   changed?: Promise<void> | null
   /** Called with each listing of the wait queue that has this node. */
   onListed?: (names: readonly string[]) => void
+  /** For `forgetContender`. */
+  readonly forget?: (() => void) | null
 }
 
 /** The client's node is gone, because its session ended or another client deleted it. The caller should rejoin the wait queue. */
@@ -93,39 +90,20 @@ export async function createContender(
 }
 
 /**
- * Joins the end of the wait queue, and lists it in the same round trip. The listing sets a watch, which also reports the deletion of the
- * new node, so a free lock that is held briefly needs no further request. A caller that stops waiting passes the promise to
+ * Joins the end of the wait queue, and lists it in the same round trip. A caller that stops waiting passes the promise to
  * `deleteContenderLater`.
  */
 export async function joinWaitQueue(zk: ZooKeeper, options: WaitQueueOptions): Promise<ContenderNode> {
-  const { directory } = options
-  const hooks = hooksOf(zk)
-  const { promise: changed, resolve } = Promise.withResolvers<void>()
-  const timer = zk.runtime.timers.after(DIRECTORY_WATCH_MS, resolve)
-  const watch = (): void => {
-    timer.cancel()
-    resolve()
-  }
   let listing: Promise<readonly string[]> = NO_LISTING
   const list = (): void => {
-    listing = hooks.watchChildren(directory, watch).catch(() => {
-      watch()
-      return []
-    })
+    listing = hooksOf(zk).listChildren(options.directory).catch(noNames)
   }
-  try {
-    const contender = contenderOf(zk, options, await createNode(zk, options, list))
-    contender.changed = changed
-    contender.listing = await listing
-    return contender
-  } catch (error) {
-    timer.cancel()
-    // Without the node, the directory may never change.
-    void listing.then(() => hooks.forgetWatch(directory, watch))
-    throw error
-  }
+  const contender = contenderOf(zk, options, await createNode(zk, options, list))
+  contender.listing = await listing
+  return contender
 }
 
+const noNames = (): readonly string[] => []
 const NO_LISTING: Promise<readonly string[]> = Promise.resolve([])
 
 function createNode(zk: ZooKeeper, options: WaitQueueOptions, onSent: (() => void) | undefined): Promise<CreatedNode> {
@@ -135,9 +113,8 @@ function createNode(zk: ZooKeeper, options: WaitQueueOptions, onSent: (() => voi
 
 function contenderOf(zk: ZooKeeper, options: WaitQueueOptions, { path, stat }: CreatedNode): ContenderNode {
   const name = nodeNameOf(path)
-  const contender = { zk, path, name, options, sessionId: stat.ephemeralOwner, czxid: stat.czxid, listing: null, changed: null }
-  if (options.recipe !== undefined) ownNodes(zk, options.recipe).add(contender)
-  return contender
+  const forget = options.recipe === undefined ? null : ownNames(zk, options.recipe).add(name)
+  return { zk, path, name, options, sessionId: stat.ephemeralOwner, czxid: stat.czxid, listing: null, forget }
 }
 
 /** Whether the listing of `joinWaitQueue` has only the contender's own node. */
@@ -147,7 +124,7 @@ export function isAlone({ listing, name }: ContenderNode): boolean {
 
 /** Removes a node that is deleted, or about to be, from the client's set of its own contender nodes. */
 export function forgetContender(contender: ContenderNode): void {
-  if (contender.options.recipe !== undefined) ownNodes(contender.zk, contender.options.recipe).delete(contender)
+  contender.forget?.()
 }
 
 /** Deletes the node. Resolves when it is deleted or its session may have expired. */
@@ -272,21 +249,16 @@ async function sortedObstacle(
   return waitQueue.slice(0, index).findLast(({ kind }) => blocker(kind)) ?? null
 }
 
-/** A client's nodes in shared wait queues, by recipe. */
-const nodesByClient = new WeakMap<ZooKeeper, Map<string, Set<ContenderNode>>>()
+/** The names of a client's nodes in shared wait queues, by recipe. */
+const namesByClient = new WeakMap<ZooKeeper, Map<string, LinkedList<string>>>()
 
-function ownRecipes(zk: ZooKeeper): Map<string, Set<ContenderNode>> {
+function ownRecipes(zk: ZooKeeper): Map<string, LinkedList<string>> {
   if (zk.parent instanceof ZooKeeper) return ownRecipes(zk.parent)
-  const recipes = nodesByClient.get(zk) ?? new Map<string, Set<ContenderNode>>()
-  if (recipes.size === 0) nodesByClient.set(zk, recipes)
-  return recipes
+  return namesByClient.getOrInsertComputed(zk, () => new Map())
 }
 
-function ownNodes(zk: ZooKeeper, recipe: string): Set<ContenderNode> {
-  const recipes = ownRecipes(zk)
-  const nodes = recipes.get(recipe) ?? new Set<ContenderNode>()
-  if (nodes.size === 0) recipes.set(recipe, nodes)
-  return nodes
+function ownNames(zk: ZooKeeper, recipe: string): LinkedList<string> {
+  return ownRecipes(zk).getOrInsertComputed(recipe, () => new LinkedList())
 }
 
 /** Warns if the client is blocked by its own node from another recipe. A leader that locks its election's path waits forever. */
@@ -297,11 +269,11 @@ function warnOfOwnNode({ zk, options }: ContenderNode, names: readonly string[],
     return entry !== null && compareSequence(entry.sequence, obstacle.sequence) <= 0
   }
   // The names contain a UUID, so they are unique across paths.
-  const blocks = (nodes: ReadonlySet<ContenderNode>): boolean => {
-    const ahead = new Set(nodes.size === 0 ? [] : names.filter(isAhead))
-    return nodes.values().some(({ name }) => ahead.has(name))
+  const blocks = (own: readonly string[]): boolean => {
+    const ahead = new Set(own.length === 0 ? [] : names.filter(isAhead))
+    return own.some((name) => ahead.has(name))
   }
-  const other = [...ownRecipes(zk)].find(([recipe, nodes]) => recipe !== options.recipe && blocks(nodes))?.[0]
+  const other = [...ownRecipes(zk)].find(([recipe, own]) => recipe !== options.recipe && blocks(own.values()))?.[0]
   if (other === undefined) return
   const message = `the ${options.recipe} at ${options.directory} waits for this client's own node of a ${other}: locks and elections on one path exclude each other, so give each a path of its own`
   warn(message, zk)

@@ -19,14 +19,12 @@ test.each(Object.entries(RUNS))('a %s starts no work if it is stopped in any ste
   const zk = await world.client()
   await zk.create(LOCK, '', { withParents: true })
   const hooks = hooksOf(zk)
-  const children = hooks.watchChildren.bind(hooks)
+  const children = hooks.listChildren.bind(hooks)
   const wasAborted = new Set<boolean>()
   for (let steps = 0; steps < 60; steps++) {
     const stop = new AbortController()
     const stopAfter = (left: number): void => (left === 0 ? stop.abort() : queueMicrotask(() => stopAfter(left - 1)))
-    vi.spyOn(hooks, 'watchChildren').mockImplementation((path, watch) =>
-      children(path, watch).finally(() => path === LOCK && stopAfter(steps)),
-    )
+    vi.spyOn(hooks, 'listChildren').mockImplementation((path) => children(path).finally(() => path === LOCK && stopAfter(steps)))
     await run(zk, ({ aborted }) => void wasAborted.add(aborted), { signal: stop.signal })
   }
   expect([...wasAborted]).toEqual([false])

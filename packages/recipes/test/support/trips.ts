@@ -1,5 +1,5 @@
 import { nodeRuntime, type TracedRequest, type ZooKeeper } from '@tskeeper/client'
-import { DIRECTORY_WATCH_MS } from '../../src/wait-queue/contender-node.ts'
+import { UNWATCHED_MS } from '../../src/lock/node-lease.ts'
 import type { World } from './world.ts'
 
 const HOUR_MS = 3_600_000
@@ -27,13 +27,13 @@ export class Trips {
   }
 }
 
-/** A new client, and its round trips. Its leases never outlast their directory's watch, so that a slow machine adds no request. */
+/** A new client, and its round trips. Its leases never get old enough to watch their nodes, so that a slow machine adds no request. */
 export async function traced(world: World): Promise<[ZooKeeper, Trips]> {
   const tracing = new Trips()
   const runtime = nodeRuntime()
   const timers: typeof runtime.timers = {
     soon: (callback) => runtime.timers.soon(callback),
-    after: (delayMs, callback) => runtime.timers.after(delayMs === DIRECTORY_WATCH_MS ? HOUR_MS : delayMs, callback),
+    after: (delayMs, callback) => runtime.timers.after(delayMs === UNWATCHED_MS ? HOUR_MS : delayMs, callback),
   }
   return [await world.client({ runtime: { ...runtime, timers, tracing } }), tracing]
 }
