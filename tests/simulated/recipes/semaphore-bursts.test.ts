@@ -105,6 +105,34 @@ test.each(SEEDS)("a client's requests are granted in the order of its calls (see
   }),
 )
 
+test.each(SEEDS)('neighbours of one client keep the limit and get tokens of their own, while others give up (seed %i)', (seed) =>
+  simulate(seed, async ({ clients, permitsMax, below, semaphoreOf }) => {
+    const tokens: bigint[] = []
+    let takenCount = 0
+    const call = async (zk: ZooKeeper): Promise<void> => {
+      const permits = below(4) === 0 ? permitsMax : 1
+      const task = async ({ fencingToken }: Lease): Promise<void> => {
+        tokens.push(fencingToken)
+        takenCount += permits
+        expect(takenCount).toBeLessThanOrEqual(permitsMax)
+        await sleep(zk, below(2) * 60)
+        takenCount -= permits
+      }
+      const limits = below(3) === 0 ? { deadlineMs: 1 + below(2_000) } : {}
+      await semaphoreOf(zk, '/semaphore')
+        .withLock(task, { permits, ...limits })
+        .catch((error: unknown) => expect(error).toMatchObject({ code: 'TIMEOUT' }))
+    }
+    for (let round = 0; round < 3; round++) await Promise.all(clients.flatMap((zk) => Array.from({ length: 8 }, () => call(zk))))
+    expect(new Set(tokens).size).toBe(tokens.length)
+    expect(tokens.length).toBeGreaterThan(48)
+    for (const zk of clients) {
+      await sleep(zk, 500)
+      expect(await zk.getEphemerals()).toEqual([])
+    }
+  }),
+)
+
 test.each(SEEDS)("no request overtakes the same client's earlier call of the other method (seed %i)", (seed) =>
   simulate(seed, async ({ host, permitsMax, isKazoo, below, semaphoreOf }) => {
     // A call that finds no directory repeats its create, and no order is promised for that.

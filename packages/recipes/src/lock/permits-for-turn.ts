@@ -18,17 +18,21 @@ const TRANSACTION_BYTES_MAX = 64 * 1024
 /** A generous estimate of a create's size without its directory, data and ACL, and of the size of an ACL entry. */
 const PART_BYTES = 200
 
-/** Creates `count` permits and ends the turn. If that fails, no permit remains. Rejects with `PlaceLostError` if the turn was lost. */
+/**
+ * Creates `count` permits and ends the turn. If that fails, no permit remains. Rejects with `PlaceLostError` if the turn was lost. Calls
+ * `onSent` after it has sent each attempt.
+ */
 export async function exchangeTurnForPermits(
   zk: ZooKeeper,
   options: WaitQueueOptions,
   turn: NodeLease,
   count: number,
   signal: AbortSignal,
+  onSent?: () => void,
 ): Promise<ContenderNode[]> {
   const fittingCount = Math.min(count, permitsPerTransaction(options))
   const surplus = await createPermits(zk, options, count - fittingCount, signal)
-  const exchanging = commit(zk, options, turn, fittingCount, signal).then((paths) => readPermits(zk, options, paths))
+  const exchanging = commit(zk, options, turn, fittingCount, signal, onSent).then((paths) => readPermits(zk, options, paths))
   try {
     return [...surplus, ...(await unlessAborted(signal, exchanging))]
   } catch (error) {
@@ -55,6 +59,7 @@ async function commit(
   turn: NodeLease,
   count: number,
   signal: AbortSignal,
+  onSent: (() => void) | undefined,
 ): Promise<string[]> {
   const { directory, kind, data, acl } = options
   const prefix = `_c_${makeUuid(zk.runtime.random)}-${kind}`
@@ -62,8 +67,10 @@ async function commit(
     const transaction = zk.transaction().delete(turn.path)
     for (let index = 0; index < count; index++)
       transaction.create(childPath(directory, prefix), data, { mode: 'ephemeral-sequential', acl })
+    const committing = turn.deletedBy(transaction.commit({ retry: retries.none }))
+    onSent?.()
     try {
-      const results = await turn.deletedBy(transaction.commit({ retry: retries.none }))
+      const results = await committing
       return results.flatMap((result) => (result.type === 'create' ? [result.path] : []))
     } catch (error) {
       const isTurnMissing = error instanceof TransactionError && error.failedIndex === 0 && error.code === 'NO_NODE'

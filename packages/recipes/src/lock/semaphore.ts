@@ -43,6 +43,7 @@ import { type Lease, releaseLeaseOnDispose } from './lease.ts'
 import { NodeLease } from './node-lease.ts'
 import { type SemaphoreLayout, type TentativePermits, tryShortcut } from './permit-shortcut.ts'
 import { exchangeTurnForPermits, turnLostError } from './permits-for-turn.ts'
+import { SemaphorePlace } from './semaphore-place.ts'
 import { RequestOrder } from './semaphore-requests.ts'
 
 /** Options of a semaphore. */
@@ -51,6 +52,12 @@ export interface SemaphoreOptions extends AccessOptions, LayoutOptions {
   readonly permitsMax: number
   /** Informational data for the leases' nodes. By default the client's `name`, or else empty. */
   readonly data?: DataInput
+}
+
+/** The head of the wait queue has found its permits free. */
+interface FreePermits {
+  readonly hasWaited: boolean
+  readonly admitFollowers: () => void
 }
 
 const OPTIONS = rules.options<SemaphoreOptions>(
@@ -76,7 +83,8 @@ const ACQUIRE = waitOptionsRule(PERMITS, ACQUIRE_HINTS)
  * may return null while a later call succeeds.
  *
  * **Cost.** Free permits take one round trip while no request waits. After a request that had to wait, a client's `acquire` goes
- * straight to the wait queue, and its `tryAcquire` reads first, until a request passes without waiting.
+ * straight to the wait queue, and its `tryAcquire` reads first, until a request passes without waiting. Requests of one client that
+ * are neighbours in the wait queue get free permits together, each with its own fencing token.
  *
  * **Failure modes**: those of `Lock`, for each lease. A lease of several permits is lost as a whole when one of its nodes is. A
  * client that uses another `permitsMax` for the same path applies its own number. A request rejects with `BAD_ARGUMENTS`
@@ -236,11 +244,12 @@ export class Semaphore {
     if (turn === null) return null
     await using _ = releaseLeaseOnDispose(turn, signal)
     if ((await this.#countTaken(signal)) + permits > this.permitsMax) return null
-    order.setContended(false)
-    return await this.#takeInTurn(permits, turn, signal).catch((error: unknown) => {
+    const lease = await this.#takeInTurn(permits, turn, signal).catch((error: unknown) => {
       if (error instanceof PlaceLostError) return null
       throw error
     })
+    order.setContended(false)
+    return lease
   }
 
   /** Takes the shortcut. Failing that, waits for its turn in the wait queue, and then until enough permits are free. */
@@ -251,19 +260,28 @@ export class Semaphore {
     using order = new RequestOrder(this.#zk, this.path)
     const tentative = order.isContended ? NO_PERMITS : await this.#tryShortcut(permits, order.isBehind, signal)
     if (tentative.isGranted) return this.#hold(tentative.nodes, signal, tentative.names)
-    const { turn, hasWaited: hasQueued } = await this.#untilTurn(tentative.nodes, order, signal)
+    using place = new SemaphorePlace(this.#zk, permits, this.permitsMax)
+    const { turn, hasWaited: hasQueued } = await this.#untilTurn(tentative.nodes, order, place, signal)
     await using _ = releaseLeaseOnDispose(turn, signal)
+    const isAdmitted = place.isAdmitted
     return await this.#retryAtQuota(signal, async () => {
-      const hasWaited = await this.#untilPermitsFree(permits, turn, cancellation)
-      order.setContended(hasQueued || hasWaited)
-      return this.#takeInTurn(permits, turn, signal)
+      const free = isAdmitted ? null : await this.#untilPermitsFree(permits, turn, place, cancellation)
+      // The followers' requests go behind the transaction, which keeps the order of the grants.
+      const lease = await this.#takeInTurn(permits, turn, signal, () => {
+        free?.admitFollowers()
+        place.leave()
+      })
+      // Contention ends only now, or a later call's shortcut would be granted while this one still reads its permits.
+      order.setContended(hasQueued || free?.hasWaited === true)
+      return lease
     })
   }
 
-  /** Joins the wait queue behind the client's earlier requests, deletes the tentative permits, and waits to be its head. */
+  /** Joins the wait queue behind the client's earlier requests, deletes the tentative permits, and waits to be head or admitted. */
   async #untilTurn(
     tentative: readonly ContenderNode[],
     order: RequestOrder,
+    place: SemaphorePlace,
     signal: AbortSignal,
   ): Promise<{ turn: NodeLease; hasWaited: boolean }> {
     // The client's first waiter keeps its tentative permits until it is in the wait queue, so that no later shortcut overtakes it.
@@ -282,7 +300,7 @@ export class Semaphore {
     }
     const join = async (): Promise<NodeLease> => {
       const isBehind = await unlessAborted(signal, order.isBehind)
-      const joining = acquireLease(this.#zk, this.#layout.requests, onPredecessor, { signal })
+      const joining = acquireLease(this.#zk, { ...this.#layout.requests, neighbours: place }, onPredecessor, { signal })
       // Creates keep their order once their directory exists, so only the first request makes the next one wait for its reply.
       if (isBehind) order.markQueued()
       return joining
@@ -304,16 +322,24 @@ export class Semaphore {
     }
   }
 
-  /** Returns whether it had to wait. */
-  async #untilPermitsFree(permits: number, turn: NodeLease, cancellation: Cancellation): Promise<boolean> {
+  async #untilPermitsFree(
+    permits: number,
+    turn: NodeLease,
+    place: SemaphorePlace,
+    cancellation: Cancellation,
+  ): Promise<FreePermits> {
     const { signal } = cancellation
     const { directory } = this.#layout.permits
     const waiterCount = cancellation.lastSighting()?.waiterCount ?? 1
     const lost = untilAborted(turn.signal)
     for (let hasWaited = false; ; hasWaited = true) {
+      const admit = place.prepareAdmission()
       const leases = await watchChildren(this.#zk, directory, signal)
       if (turn.isOver) throw turnLostError(turn, turn.signal.reason)
-      if (leases === null || this.#count(leases.value) + permits <= this.permitsMax) return hasWaited
+      // Without the directory, the transactions would be repeated, perhaps in another order.
+      if (leases === null) return { hasWaited, admitFollowers: () => undefined }
+      const takenCount = this.#count(leases.value)
+      if (takenCount + permits <= this.permitsMax) return { hasWaited, admitFollowers: () => admit(takenCount) }
       const oldest = layouts.parseWaitQueue(leases.value, [layouts.LEASE_MARKER])[0]?.name ?? leases.value[0] ?? ''
       cancellation.lastSeenWaitQueue = { head: childPath(directory, oldest), waiterCount }
       await raceWithSignal(signal, [leases.changed, lost])
@@ -321,8 +347,9 @@ export class Semaphore {
   }
 
   /** Takes permits that the caller has found free during its turn, and ends the turn. */
-  async #takeInTurn(permits: number, turn: NodeLease, signal: AbortSignal): Promise<InnerLease> {
-    return this.#hold(await exchangeTurnForPermits(this.#zk, this.#layout.permits, turn, permits, signal), signal)
+  async #takeInTurn(permits: number, turn: NodeLease, signal: AbortSignal, onSent?: () => void): Promise<InnerLease> {
+    const nodes = await exchangeTurnForPermits(this.#zk, this.#layout.permits, turn, permits, signal, onSent)
+    return this.#hold(nodes, signal)
   }
 
   #join(permits: readonly NodeLease[]): JointLease {

@@ -30,6 +30,15 @@ export interface WaitQueueOptions {
   readonly acl: readonly Acl[]
   /** The recipe's class, if recipes of other classes share the wait queue. */
   readonly recipe?: string
+  readonly neighbours?: OwnNeighbours
+}
+
+/** Lets a contender wait in memory if its predecessor belongs to the same client. */
+export interface OwnNeighbours {
+  /** The contender has a new node. Any earlier one is gone. */
+  noteJoined(nodeName: string): void
+  /** Null if that node must be watched. Otherwise resolves to true if the contender may proceed, and to false if it must look again. */
+  waitBehind(nodeName: string, signal: AbortSignal | null): Promise<boolean> | null
 }
 
 /** The data of a client's node in a lock, a semaphore or an election: the given data, even if empty, or else the client's name. */
@@ -113,6 +122,7 @@ function createNode(zk: ZooKeeper, options: WaitQueueOptions, onSent: (() => voi
 
 function contenderOf(zk: ZooKeeper, options: WaitQueueOptions, { path, stat }: CreatedNode): ContenderNode {
   const name = nodeNameOf(path)
+  options.neighbours?.noteJoined(name)
   const forget = options.recipe === undefined ? null : ownNames(zk, options.recipe).add(name)
   return { zk, path, name, options, sessionId: stat.ephemeralOwner, czxid: stat.czxid, listing: null, forget }
 }
@@ -152,6 +162,11 @@ export async function waitUntilUnblocked(
   for (;;) {
     const obstacle = await findBlockingNode(contender, blocker, signal)
     if (obstacle === null) return
+    const following = contender.options.neighbours?.waitBehind(obstacle.name, signal)
+    if (following) {
+      if (await following) return
+      continue
+    }
     const watched = await watchNode(contender.zk, childPath(contender.options.directory, obstacle.name), signal)
     // If the session was renewed meanwhile, the contender is gone. The watch would not report that, because it may belong to the new
     // session.

@@ -2,7 +2,7 @@
 
 import { OPEN_ACL, READ_ACL, type ZooKeeper } from '@tskeeper/client'
 import { expect, test } from 'vitest'
-import { LeaderLatch, type Lease, Lock, ReadWriteLock } from '../../src/index.ts'
+import { LeaderLatch, type Lease, Lock, ReadWriteLock, ReentrantLock } from '../../src/index.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 import { traced } from '../support/trips.ts'
 
@@ -31,7 +31,6 @@ const BEFORE_DELETION: Readonly<Record<string, (world: World, zk: ZooKeeper, oth
   'nothing else happens': () => undefined,
   'a rival has come and gone': (_world, _zk, other) => new Lock(other, '/lock').tryAcquire(),
   'its own client has tried the lock': (_world, zk) => new Lock(zk, '/lock').tryAcquire(),
-  "the program has removed the directory's watches": (_world, zk) => zk.removeWatches('/lock'),
   'the connection was lost': (world, zk) => world.cutAndReconnect(zk),
 }
 
@@ -43,8 +42,19 @@ test.each(Object.entries(BEFORE_DELETION))('a holder that has not read its signa
   const lease = await new Lock(zk, '/lock').acquire()
   await act(world, zk, other)
   await other.delete(lease.path)
-  for (let trip = 0; trip < 3; trip++) await zk.sync()
+  await until(() => lease.signal.aborted)
   expect(lease.signal.reason).toMatchObject({ code: 'NO_NODE' })
+})
+
+test('a young lease sets no watch, unless its lock is entered again', async () => {
+  await using world = await World.start({})
+  const [zk, trips] = await traced(world)
+  const lock = new ReentrantLock(zk, '/lock')
+  const outer = await lock.acquire('me')
+  expect(await world.watchCount()).toBe(0)
+  expect(await trips.of(() => Promise.all([lock.acquire('me'), lock.acquire('me')]))).toEqual(['getData'])
+  await (await world.client()).delete(outer.path)
+  await until(() => outer.signal.aborted)
 })
 
 test('refused attempts leave no watch on a directory that never changes', async () => {

@@ -1,4 +1,5 @@
-// A free lock first relies on a watch of its directory. Apache's servers before 3.9 keep one kind of watch for each path and connection.
+// A lock and a program's watches on its directory must not disturb each other.
+// Apache's servers before 3.9 keep one kind of watch for each path and connection.
 
 import { Perm, type ZooKeeper } from '@tskeeper/client'
 import { expect, test } from 'vitest'

@@ -1,7 +1,7 @@
 // Runs a task under every kind of lease, and ends the lease in every way while the task runs.
 
 import { inspect } from 'node:util'
-import { type ClientOptions, isZooKeeperError, nodeRuntime, type ZooKeeper } from '@tskeeper/client'
+import { type ClientOptions, isZooKeeperError, nodeRuntime, retries, type ZooKeeper } from '@tskeeper/client'
 import { describe, expect, test } from 'vitest'
 import {
   FifoQueue,
@@ -15,6 +15,7 @@ import {
   type WaitOptions,
 } from '../../src/index.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
+import { traced } from '../support/trips.ts'
 
 type Task = (lease: Lease) => Promise<string>
 
@@ -369,10 +370,15 @@ describe('await using', () => {
     ['the block releases the lease', ({ lease }) => lease.release()],
     ['the block closes the client', ({ zk }) => zk.close()],
     ['the block deletes the directory', ({ zk }) => zk.delete('/app', { recursive: true })],
-    ['the block has read the signal of a lost lease', (scene) => scene.lease.signal && deleteNode(scene)],
-    ['the block has read its path', (scene) => scene.lease.path && deleteNode(scene)],
-    ['the block has spread it', (scene) => ({ ...scene.lease }).signal && deleteNode(scene)],
-    ['the block has passed it to a call', (scene) => scene.zk.exists('/', scene.lease).then(() => deleteNode(scene))],
+    ['the signal has reported a deletion', takeAway],
+    ['the block has read the signal, and the session expires', (scene) => scene.lease.signal && expire(scene)],
+    ['the block has read its path', (scene) => scene.lease.path && expire(scene)],
+    ['the block has spread it', (scene) => ({ ...scene.lease }).signal && expire(scene)],
+    ['the block has passed it to a call', (scene) => scene.zk.exists('/', scene.lease).then(() => expire(scene))],
+    [
+      'a transaction of the block has deleted the node before it missed it',
+      ({ zk, node }) => expect(zk.transaction().delete(node).check(node, -1).commit()).rejects.toMatchObject({ code: 'NO_NODE' }),
+    ],
   ])('stays quiet if %s', async (_, act) => {
     expect(await outcomesOfBlocks(act)).toEqual(forEachBlock('done'))
   })
@@ -385,6 +391,78 @@ describe('await using', () => {
   ])('keeps the error with which %s has reported the expiry', async (_, call) => {
     const outcomes = await outcomesOfBlocks((scene) => expire(scene).then(() => call(scene.zk)))
     expect(outcomes).toEqual(forEachBlock(expect.objectContaining({ code: 'SESSION_EXPIRED' })))
+  })
+
+  test.each(['signal', 'fencingToken'] as const)(
+    'rejects if only the release finds the node missing, although %s was read',
+    async (key) => {
+      await using world = await start()
+      const [zk] = await traced(world)
+      const operator = await world.client()
+      for (const [kind, acquire] of Object.entries(ACQUISITIONS)) {
+        const lease = (await acquire(zk)) ?? expect.unreachable()
+        // A lease of several locks has no token of its own.
+        const [part = lease] = key === 'fencingToken' && 'leases' in lease ? (lease.leases as Lease[]) : []
+        expect(part[key]).toBeDefined()
+        for (const node of await zk.getEphemerals('/app')) await operator.delete(node)
+        await expect(lease[Symbol.asyncDispose](), kind).rejects.toMatchObject({ code: 'LEASE_LOST' })
+      }
+    },
+  )
+
+  test('keeps the error of a fenced transaction that was the first to miss the node', async () => {
+    await using world = await start()
+    const [zk] = await traced(world)
+    const operator = await world.client()
+    const block = async () => {
+      await using lease = await new Lock(zk, '/lock').acquire()
+      await operator.delete(lease.path)
+      await zk.transaction().check(lease.path, -1).create('/order').commit()
+    }
+    await expect(block()).rejects.toMatchObject({ code: 'NO_NODE', failedIndex: 0 })
+  })
+
+  test("rejects although a call has reported an earlier session's expiry", async () => {
+    await using world = await start()
+    const zk = await world.proxied({ renewSession: true })
+    const queue = new FifoQueue(zk, '/queue')
+    await queue.put('job')
+    const job = await queue.take()
+    await world.expire(zk)
+    const lease = await new Lock(zk, '/lock').acquire()
+    await expect(job.acknowledge()).rejects.toMatchObject({ code: 'SESSION_EXPIRED' })
+    await world.expire(zk)
+    await expect(lease[Symbol.asyncDispose]()).rejects.toMatchObject({ code: 'LEASE_LOST' })
+  })
+
+  test('rejects although a call has failed in an outage that the session survived', async () => {
+    await using world = await start()
+    const block = async (zk: ZooKeeper, task: Task) => {
+      await using lease = await new Lock(zk, '/app/a').acquire()
+      return await task(lease)
+    }
+    const act = async (scene: Scene): Promise<void> => {
+      const { zk } = scene
+      world.proxy.block()
+      await until(() => zk.state === 'suspended')
+      scene.suspect()
+      await expect(zk.get('/app', { retry: retries.none })).rejects.toMatchObject({ code: 'CONNECTION_LOSS' })
+      world.proxy.unblock()
+      await until(() => zk.state === 'connected' && !zk.isSuspect)
+      await expire(scene)
+    }
+    expect(await outcomeOf(world, block, act, { retryWrites: false })).toMatchObject({ code: 'LEASE_LOST' })
+  })
+
+  test('releases a lease through its copy', async () => {
+    await using world = await start()
+    const zk = await world.client()
+    for (const [kind, acquire] of Object.entries(ACQUISITIONS)) {
+      {
+        await using _copy = { ...((await acquire(zk)) ?? expect.unreachable()) }
+      }
+      expect(await zk.getEphemerals('/app'), kind).toEqual([])
+    }
   })
 
   test('adds the loss to another error of the block', async () => {
