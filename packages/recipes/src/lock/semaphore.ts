@@ -41,7 +41,9 @@ import { HeldLease, type InnerLease, withLease } from './held-lease.ts'
 import { JointLease } from './joint-lease.ts'
 import { type Lease, releaseLeaseOnDispose } from './lease.ts'
 import { NodeLease } from './node-lease.ts'
-import { createPermits, type SemaphoreLayout, type TentativePermits, tryShortcut } from './permit-shortcut.ts'
+import { type SemaphoreLayout, type TentativePermits, tryShortcut } from './permit-shortcut.ts'
+import { exchangeTurnForPermits, turnLostError } from './permits-for-turn.ts'
+import { SemaphorePlace } from './semaphore-place.ts'
 import { RequestOrder } from './semaphore-requests.ts'
 
 /** Options of a semaphore. */
@@ -50,6 +52,12 @@ export interface SemaphoreOptions extends AccessOptions, LayoutOptions {
   readonly permitsMax: number
   /** Informational data for the leases' nodes. By default the client's `name`, or else empty. */
   readonly data?: DataInput
+}
+
+/** The head of the wait queue has found its permits free. */
+interface FreePermits {
+  readonly hasWaited: boolean
+  readonly admitFollowers: () => void
 }
 
 const OPTIONS = rules.options<SemaphoreOptions>(
@@ -75,7 +83,8 @@ const ACQUIRE = waitOptionsRule(PERMITS, ACQUIRE_HINTS)
  * may return null while a later call succeeds.
  *
  * **Cost.** Free permits take one round trip while no request waits. After a request that had to wait, a client's `acquire` goes
- * straight to the wait queue, and its `tryAcquire` reads first, until a request passes without waiting.
+ * straight to the wait queue, and its `tryAcquire` reads first, until a request passes without waiting. Requests of one client that
+ * are neighbours in the wait queue get free permits together, each with its own fencing token.
  *
  * **Failure modes**: those of `Lock`, for each lease. A lease of several permits is lost as a whole when one of its nodes is. A
  * client that uses another `permitsMax` for the same path applies its own number. A request rejects with `BAD_ARGUMENTS`
@@ -235,11 +244,12 @@ export class Semaphore {
     if (turn === null) return null
     await using _ = releaseLeaseOnDispose(turn, signal)
     if ((await this.#countTaken(signal)) + permits > this.permitsMax) return null
-    order.setContended(false)
-    return await this.#takeInTurn(permits, turn, signal).catch((error: unknown) => {
+    const lease = await this.#takeInTurn(permits, turn, signal).catch((error: unknown) => {
       if (error instanceof PlaceLostError) return null
       throw error
     })
+    order.setContended(false)
+    return lease
   }
 
   /** Takes the shortcut. Failing that, waits for its turn in the wait queue, and then until enough permits are free. */
@@ -250,21 +260,30 @@ export class Semaphore {
     using order = new RequestOrder(this.#zk, this.path)
     const tentative = order.isContended ? NO_PERMITS : await this.#tryShortcut(permits, order.isBehind, signal)
     if (tentative.isGranted) return this.#hold(tentative.nodes, signal, tentative.names)
-    const { turn, hasWaited: hasQueued } = await this.#untilTurn(tentative.nodes, order, signal)
+    using place = new SemaphorePlace(this.#zk, permits, this.permitsMax)
+    const { turn, hasWaited: hasQueued } = await this.#untilTurn(tentative.nodes, order, place, signal)
     await using _ = releaseLeaseOnDispose(turn, signal)
+    const isAdmitted = place.isAdmitted
     return await this.#retryAtQuota(signal, async () => {
-      const hasWaited = await this.#untilPermitsFree(permits, turn.signal, cancellation)
-      order.setContended(hasQueued || hasWaited)
-      return this.#takeInTurn(permits, turn, signal)
+      const free = isAdmitted ? null : await this.#untilPermitsFree(permits, turn, place, cancellation)
+      // The followers' requests go behind the transaction, which keeps the order of the grants.
+      const lease = await this.#takeInTurn(permits, turn, signal, () => {
+        free?.admitFollowers()
+        place.leave()
+      })
+      // Contention ends only now, or a later call's shortcut would be granted while this one still reads its permits.
+      order.setContended(hasQueued || free?.hasWaited === true)
+      return lease
     })
   }
 
-  /** Joins the wait queue behind the client's earlier requests, deletes the tentative permits, and waits to be its head. */
+  /** Joins the wait queue behind the client's earlier requests, deletes the tentative permits, and waits to be head or admitted. */
   async #untilTurn(
     tentative: readonly ContenderNode[],
     order: RequestOrder,
+    place: SemaphorePlace,
     signal: AbortSignal,
-  ): Promise<{ turn: Lease; hasWaited: boolean }> {
+  ): Promise<{ turn: NodeLease; hasWaited: boolean }> {
     // The client's first waiter keeps its tentative permits until it is in the wait queue, so that no later shortcut overtakes it.
     const placeholders = [...tentative]
     const withdraw = (): void => {
@@ -279,9 +298,9 @@ export class Semaphore {
       hasWaited = true
       return true
     }
-    const join = async (): Promise<Lease> => {
+    const join = async (): Promise<NodeLease> => {
       const isBehind = await unlessAborted(signal, order.isBehind)
-      const joining = acquireLease(this.#zk, this.#layout.requests, onPredecessor, { signal })
+      const joining = acquireLease(this.#zk, { ...this.#layout.requests, neighbours: place }, onPredecessor, { signal })
       // Creates keep their order once their directory exists, so only the first request makes the next one wait for its reply.
       if (isBehind) order.markQueued()
       return joining
@@ -303,36 +322,33 @@ export class Semaphore {
     }
   }
 
-  /** Returns whether it had to wait. */
-  async #untilPermitsFree(permits: number, turnSignal: AbortSignal, cancellation: Cancellation): Promise<boolean> {
+  async #untilPermitsFree(
+    permits: number,
+    turn: NodeLease,
+    place: SemaphorePlace,
+    cancellation: Cancellation,
+  ): Promise<FreePermits> {
     const { signal } = cancellation
     const { directory } = this.#layout.permits
     const waiterCount = cancellation.lastSighting()?.waiterCount ?? 1
-    const lost = untilAborted(turnSignal)
+    const lost = untilAborted(turn.signal)
     for (let hasWaited = false; ; hasWaited = true) {
+      const admit = place.prepareAdmission()
       const leases = await watchChildren(this.#zk, directory, signal)
-      if (turnSignal.aborted) throw this.#turnLostError(turnSignal)
-      if (leases === null || this.#count(leases.value) + permits <= this.permitsMax) return hasWaited
+      if (turn.isOver) throw turnLostError(turn, turn.signal.reason)
+      // Without the directory, the transactions would be repeated, perhaps in another order.
+      if (leases === null) return { hasWaited, admitFollowers: () => undefined }
+      const takenCount = this.#count(leases.value)
+      if (takenCount + permits <= this.permitsMax) return { hasWaited, admitFollowers: () => admit(takenCount) }
       const oldest = layouts.parseWaitQueue(leases.value, [layouts.LEASE_MARKER])[0]?.name ?? leases.value[0] ?? ''
       cancellation.lastSeenWaitQueue = { head: childPath(directory, oldest), waiterCount }
       await raceWithSignal(signal, [leases.changed, lost])
     }
   }
 
-  /**
-   * Creates permits that the caller has found free during its turn, and ends the turn. One check of the turn after the last create
-   * is enough, because the event for a lost turn arrives before the reply to any later create.
-   */
-  async #takeInTurn(permits: number, turn: Lease, signal: AbortSignal): Promise<InnerLease> {
-    const nodes = await createPermits(this.#zk, this.#layout.permits, permits, signal).catch((error: unknown) => {
-      throw turn.signal.aborted && !signal.aborted ? this.#turnLostError(turn.signal) : error
-    })
-    if (turn.signal.aborted) {
-      await untilDoneOrAborted(signal, Promise.all(nodes.map(deleteContender)))
-      throw this.#turnLostError(turn.signal)
-    }
-    // The next waiter need not wait for the check of the path. A failed release is logged and retried.
-    turn.release().catch(() => undefined)
+  /** Takes permits that the caller has found free during its turn, and ends the turn. */
+  async #takeInTurn(permits: number, turn: NodeLease, signal: AbortSignal, onSent?: () => void): Promise<InnerLease> {
+    const nodes = await exchangeTurnForPermits(this.#zk, this.#layout.permits, turn, permits, signal, onSent)
     return this.#hold(nodes, signal)
   }
 
@@ -354,10 +370,6 @@ export class Semaphore {
       await untilDoneOrAborted(signal, lease.release())
       throw error
     }
-  }
-
-  #turnLostError(turnSignal: AbortSignal): PlaceLostError {
-    return new PlaceLostError(`the internal lock of ${this.path} was lost`, { cause: turnSignal.reason })
   }
 
   #checkPermits(permits: number): number {
