@@ -14,6 +14,7 @@ import {
   withRecipeTimeout,
 } from '../session/cancellation.ts'
 import { type Codec, encodeForWrite } from '../value/codec.ts'
+import { JobCalls } from './calls/job-calls.ts'
 import type { QueueListing } from './fallback/backlog-cache.ts'
 import { ClaimTransactions } from './fallback/claim-transactions.ts'
 import { type CancelOptions, cancelJobs, endDelay, type JobLocation } from './inspect/cancel-jobs.ts'
@@ -36,20 +37,22 @@ import { type JobHandler, type ProcessOptions, Worker } from './take/worker.ts'
 import { WorkerTerms } from './take/worker-terms.ts'
 
 /** Options of a queue. */
-export interface QueueOptions<T = NoCodec> extends AccessOptions {
+export interface QueueOptions<T = NoCodec, R = NoCodec> extends AccessOptions {
   /** The maximum number of attempts per job, after which it is moved to the dead-letter queue `failed`. No limit by default. */
   readonly attemptsMax?: number
   /** Encodes the jobs of `put`, and decodes them for `process`. `take`, `poll` and the queue `failed` still give bytes. */
   readonly codec?: Codec<T>
+  /** Encodes what a handler of `process` returns, and decodes it for `call`. Give it to both the workers and the callers. */
+  readonly resultCodec?: Codec<R>
 }
 
 /**
  * The last argument of a queue's constructor. Jobs of a type other than bytes need options with the key `codec`. The `Pick` admits a
  * variable of the type `QueueOptions`, also an optional one, and no literal that has only other keys.
  */
-export type QueueArguments<T> =
-  | [options: (QueueOptions<T> & { readonly codec: Codec<T> }) | Pick<QueueOptions<T>, 'codec'> | undefined]
-  | IfBytes<T, [options?: QueueOptions<T> | undefined], never>
+export type QueueArguments<T, R = NoCodec> =
+  | [options: (QueueOptions<T, R> & { readonly codec: Codec<T> }) | Pick<QueueOptions<T, R>, 'codec'> | undefined]
+  | IfBytes<T, [options?: QueueOptions<T, R> | undefined], never>
 
 /** `Yes` if `T` describes the jobs of a queue without a codec, which are bytes. Otherwise `No`. */
 export type IfBytes<T, Yes, No> = [T] extends [NoCodec]
@@ -60,17 +63,28 @@ export type IfBytes<T, Yes, No> = [T] extends [NoCodec]
       ? Yes
       : No
 
+/** Options of `call`. */
+export interface CallOptions extends WaitOptions {
+  /**
+   * Jobs with the same group run one at a time, in the order of their puts. A job that is delayed or waits for a retry holds the later ones
+   * back until it is done, cancelled or has finally failed, so set `attemptsMax`. The group is any string of 1 to 100 characters, and is
+   * visible in the job's name.
+   */
+  readonly group?: string
+  /**
+   * Delays the job by this many milliseconds, measured by the workers' clocks. Later jobs may overtake it, except those of its group. kazoo
+   * ignores the delay.
+   */
+  readonly delayMs?: number
+}
+
 /** Options of `put`. */
-export interface PutOptions extends WaitOptions {
+export interface PutOptions extends CallOptions {
   /**
    * While a job with this key waits or runs, `put` adds none and returns that job's path. The key is any string of 1 to 200
    * characters, and is visible in the job's name. Such a `put` needs the permission `read` on `<path>/entries`.
    */
   readonly deduplicationKey?: string
-  /**
-   * Delays the job by this many milliseconds, measured by the workers' clocks. Later jobs may overtake it. kazoo ignores the delay.
-   */
-  readonly delayMs?: number
 }
 
 /** The type of a queue's jobs: that of its codec, or `Plain` without one. `infer` keeps the compiler from deriving `T` from a use. */
@@ -88,7 +102,7 @@ export interface Placement {
 }
 
 /** A directory of jobs, the claims on them, and a wait queue. */
-export class JobQueue<T = NoCodec> {
+export class JobQueue<T = NoCodec, R = unknown> {
   readonly path: string
   readonly zk: ZooKeeper
   readonly home: QueueHome
@@ -104,11 +118,13 @@ export class JobQueue<T = NoCodec> {
   readonly #attemptsMax: number
   readonly #acl: readonly Acl[]
   readonly #codec: Codec<T> | undefined
+  readonly #resultCodec: Codec<R> | undefined
+  readonly #calls: JobCalls
   readonly #claims: JobClaims
   readonly #transactions: ClaimTransactions
   readonly #loop: TakeLoop
 
-  constructor(zk: ZooKeeper, path: string, options: QueueOptions<T>, isRankTime = false) {
+  constructor(zk: ZooKeeper, path: string, options: QueueOptions<T, R>, isRankTime = false) {
     this.path = validateRecipePath(path)
     this.zk = zk
     this.key = `${isRankTime} ${path}`
@@ -120,12 +136,15 @@ export class JobQueue<T = NoCodec> {
     this.#acl = aclFromOptions(options)
     this.jobs = { zk, path, paths: this.paths, acl: this.#acl, extension: this.extension, hasClaimsDirectory: true }
     this.#codec = options.codec
+    this.#resultCodec = options.resultCodec
+    this.#calls = new JobCalls(this.jobs)
     this.pause = new QueuePause(this.home, this.#acl)
     this.limits = new QueueLimiter(this.home, this.#acl)
     const source: SourceQueue = {
       home: this.home,
       acl: this.#acl,
       attemptsMax: this.#attemptsMax,
+      resultCodec: this.#resultCodec as Codec<unknown> | undefined,
       extension: this.extension,
       pause: this.pause,
       limits: this.limits,
@@ -144,21 +163,30 @@ export class JobQueue<T = NoCodec> {
   }
 
   /** Checks and encodes a job, whose type depends on the codec. `call` names the method in errors. `place` is called at each stamp. */
-  draftOf(call: string, job: unknown, place: () => Placement, deduplicationKey: string | undefined): JobDraft {
+  draftOf(call: string, job: unknown, place: () => Placement, options: PutOptions | undefined, isCall = false): JobDraft {
     const encoded = this.#codec === undefined ? job : encodeForWrite(this.#codec, job as T)
     const data = checkedData(call, encoded)
-    const key = deduplicationKey === undefined ? null : layouts.keyPrefix(deduplicationKey)
+    const key = options?.deduplicationKey === undefined ? null : layouts.keyPrefix(options.deduplicationKey)
+    const group = options?.group === undefined ? null : layouts.groupPrefix(options.group)
     const acl = this.#acl
     const stamp = (): NewJob => {
       const { rank, dueMs } = place()
       const id = this.home.client.jobIds.next(dueMs || this.zk.runtime.clock.nowMs())
-      return { prefix: `_c_${id}-${key ?? ''}${layouts.entryPrefix(rank)}`, dueMs, key, data, acl }
+      const reply = isCall ? this.paths.reply(id) : null
+      return { prefix: layouts.jobPrefix({ id, key, group, isCall, rank }), dueMs, key, group, reply, data, acl }
     }
-    return { key, data, acl, stamp }
+    return { key, group, data, acl, stamp }
+  }
+
+  async call(call: string, job: unknown, placement: Placement, options: CallOptions | undefined): Promise<Job<R, Uint8Array>> {
+    const newJob = this.draftOf(call, job, () => placement, options, true).stamp()
+    const decode = (data: Uint8Array) => (this.#resultCodec === undefined ? data : this.#resultCodec.decode(data)) as Job<R, Uint8Array>
+    using cancellation = cancellationOf(this.zk, `the call of ${this.path}`, options)
+    return await this.#calls.call(newJob, decode, cancellation?.signal ?? null)
   }
 
   async put(call: string, job: unknown, placement: Placement, options: PutOptions | undefined): Promise<string | null> {
-    const newJob = this.draftOf(call, job, () => placement, options?.deduplicationKey).stamp()
+    const newJob = this.draftOf(call, job, () => placement, options).stamp()
     // Most puts cannot be cancelled, and a signal would cost more than the rest of the call.
     using cancellation = cancellationOf(this.zk, `putting into ${this.path}`, withDefaultDeadline(this.zk, options))
     return await JobWriter.of(this.zk, this.path).add(newJob, cancellation?.signal ?? null)

@@ -1,6 +1,6 @@
 // Asks the servers about a queue if they have tskeeper's extension for queues: see the protocol's `queue-extension.ts`.
 
-import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
+import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { type HeldJob, hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import * as queues from '@tskeeper/protocol/queues'
 import { pause } from '../session/cancellation.ts'
@@ -40,12 +40,29 @@ export class QueueExtension {
 
   /** Like `isUsable`, but asks the member if necessary. */
   async probe(signal: AbortSignal | null): Promise<boolean> {
-    if (this.isUsable === null) {
-      // A path without jobs shows what the member can do, and does not make it build an index.
-      const empty = new QueueHome(this.#zk, this.#home.paths.claims)
-      await new QueueExtension(empty).read({ kind: 'size' }, signal)
-    }
+    if (this.isUsable === null) await this.#askMember(signal)
     return this.isUsable === true
+  }
+
+  get allowsGroups(): boolean {
+    return this.#support.allowsGroups
+  }
+
+  /** Rejects if the member is one of 0.11.0. */
+  async requireGroups(): Promise<void> {
+    while (!this.allowsGroups) {
+      await this.#askMember(null)
+      if (this.#support.memberHasExtension !== true || this.allowsGroups) continue
+      const { queue } = this.#home.paths
+      const message = `${queue} cannot take groups or calls while a server runs tskeeper 0.11.0: upgrade all servers and workers to 0.12.0`
+      throw new ZooKeeperError('UNIMPLEMENTED', message, { path: queue })
+    }
+  }
+
+  /** A path without jobs shows what the member can do, and does not make it build an index. */
+  async #askMember(signal: AbortSignal | null): Promise<void> {
+    const empty = new QueueHome(this.#zk, this.#home.paths.claims)
+    await new QueueExtension(empty).read({ kind: 'size' }, signal)
   }
 
   /** The most jobs that one request may ask for, so that their names fit into its reply. */
@@ -62,6 +79,7 @@ export class QueueExtension {
   async readOnce<Answer>(read: queues.JobQuery | queues.Look): Promise<Reading<Answer> | 'building' | null> {
     const reading = await hooksOf(this.#zk).readQueue<Answer>(this.#home.paths.entries, read)
     this.#support.memberHasExtension = reading !== null
+    if (typeof reading?.reply === 'object') this.#support.memberKnowsGroups = reading.reply.knowsGroups === true
     if (reading?.reply === 'refused') this.noteRefusal()
     if (reading === null || reading.reply === 'refused') return null
     return reading.reply === 'building' ? reading.reply : { answer: reading.reply.answer, held: reading.held }

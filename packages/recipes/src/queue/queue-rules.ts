@@ -137,7 +137,12 @@ export const PUT_WITH_PRIORITY: PutRules = putRules({ priority: rules.required(c
 export const PUT_WITH_DELAY: PutRules = putRules({ delayMs: rules.required(DELAY_MS) })
 export const PUT_AT: Rule = putRules({ dueMs: rules.required(DUE) }).put
 
-export function methodsOf({ put, call }: PutRules): Parameters<typeof checks.checkMethods>[2] {
+/** The methods that all three queues have. */
+type QueueMethods = Record<
+  | 'put' | 'call' | 'cancel' | 'runNow' | 'job' | 'take' | 'poll' | 'size' | 'process' | 'failures' | 'allFailures' | 'jobCounts'
+  | 'jobs' | 'pause' | 'resume' | 'isPaused' | 'setLimits' | 'limits', () => unknown>
+
+export function methodsOf({ put, call }: PutRules): checks.MethodSignatures<QueueMethods> {
   return {
     put: { rejects: { data: rules.anything, options: put } },
     call: { rejects: { data: rules.anything, options: call } },

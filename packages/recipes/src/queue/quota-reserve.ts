@@ -221,14 +221,14 @@ async function reclaimQuota(zk: ZooKeeper, queue: string, ownClaims: number): Pr
   const list = (path: string): Promise<string[]> => listDirectory(zk, path, null).catch(() => [])
   if ((await list(new QueuePaths(queue).claims)).length > ownClaims) return false
   const family = familyOf(queue)
-  const { receipts } = family[0]
+  const { receipts, replies, groups } = family[0]
   await Promise.allSettled(
     (await list(receipts)).map(async (name) => {
       const path = childPath(receipts, name)
       if ((await zk.exists(path))?.ephemeralOwner) await deleteGuaranteed(zk, path)
     }),
   )
-  await deleteEmpty(zk, [receipts, ...family.flatMap(({ waiting, claims }) => [waiting, claims])])
+  await deleteEmpty(zk, [receipts, replies, groups, ...family.flatMap(({ waiting, claims }) => [waiting, claims])])
   return true
 }
 

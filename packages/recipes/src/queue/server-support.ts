@@ -9,6 +9,8 @@ const REFUSED_MS = 60_000
 export class ServerSupport {
   /** Whether the connection's member has the extension for queues. Null until it has answered. */
   memberHasExtension: boolean | null = null
+  /** Whether that member knows groups and calls, as its last answer has shown. */
+  memberKnowsGroups = false
   /** Servers before 3.6 close the connection when asked for a persistent watch, so each client asks only once. */
   hasPersistentWatches = true
   /** Whether the servers enforce hard quotas. Null until the client has tried it. */
@@ -20,6 +22,11 @@ export class ServerSupport {
   constructor(zk: ZooKeeper) {
     this.#zk = zk
     hooksOf(zk).onSessionChange(() => (this.memberHasExtension = null))
+  }
+
+  /** Whether the member is known not to be one of 0.11.0, which would neither find nor hand out a call or a job of a group. */
+  get allowsGroups(): boolean {
+    return this.memberHasExtension === false || (this.memberHasExtension === true && this.memberKnowsGroups)
   }
 
   isRefused(serverPath: string): boolean {

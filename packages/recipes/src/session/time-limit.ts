@@ -21,7 +21,7 @@ export async function runWithTimeLimit(
   lease: { readonly signal: AbortSignal; readonly isOver?: boolean },
   timeoutMs: number | undefined,
   handler: (signalOf: () => AbortSignal) => unknown,
-): Promise<void> {
+): Promise<unknown> {
   const limit =
     timeoutMs === undefined ? null : cancellationOf(zk, `the job, limited to ${timeoutMs} ms,`, { deadlineMs: timeoutMs })
   let ending = null as ReturnType<typeof combineAbortSignals> | null
@@ -35,8 +35,9 @@ export async function runWithTimeLimit(
   // Create the signal now, so that it records whether the timeout or the loss of the lease came first.
   if (limit !== null) signalOf()
   const gracePeriod = limit && gracePeriodAfter(zk, limit.signal)
+  let result: unknown
   try {
-    await unlessAborted(gracePeriod?.signal ?? null, Promise.resolve(handler(signalOf)))
+    result = await unlessAborted(gracePeriod?.signal ?? null, Promise.resolve(handler(signalOf)))
   } catch (error) {
     if (!isCausedByAbort(error, signalOf()) || error === gracePeriod?.signal.reason) throw error
   } finally {
@@ -48,6 +49,7 @@ export async function runWithTimeLimit(
   }
   // Throw if the signal was aborted, because the handler may have returned early without finishing its work.
   if (ending !== null || lease.isOver !== false) signalOf().throwIfAborted()
+  return result
 }
 
 /**

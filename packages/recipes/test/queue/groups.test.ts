@@ -235,5 +235,5 @@ leaderTest('a member of 0.11.0 is sent no group and no call, and other puts go o
 leaderTest.each(['', 17, 'x'.repeat(101)])('the group %j is refused', async (group) => {
   await using world = await World.start()
   const putting = ordersOf(await world.client()).put('job', { group: group as string })
-  await expect(putting).rejects.toThrow(/group must be a string of 1 to 100 characters/)
+  await expect(putting).rejects.toThrow(/group is .* must be a string of 1 to 100 characters/)
 })

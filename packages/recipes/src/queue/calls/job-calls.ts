@@ -1,11 +1,12 @@
 // The caller's side of `call`. The put's transaction also creates the ephemeral node `<queue>/replies/<id>`, and the transaction that ends
 // the job writes the outcome there (`reply.ts`). The caller watches that node, reads it, and deletes it.
 
-import { type Acl, decodeText, isZooKeeperError, makeUuid, type NodeValue, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { decodeText, isZooKeeperError, type NodeValue, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
+import { assert } from '@tskeeper/protocol/basics'
 import * as layouts from '@tskeeper/protocol/layouts'
 import { failureReasonText } from '../../argument-rules.ts'
-import { createInDirectory, nodeNameOf, readNode } from '../../nodes/directory.ts'
+import { nodeNameOf, readNode } from '../../nodes/directory.ts'
 import { deleteGuaranteed } from '../../nodes/protected-create.ts'
 import { recheckIntervalMs } from '../../session/background-loop.ts'
 import { settlesWithin, unlessAborted } from '../../session/cancellation.ts'
@@ -25,23 +26,19 @@ type Ending = NodeValue | 'vanished'
 export class JobCalls {
   readonly #zk: ZooKeeper
   readonly #queue: QueueLocation
-  readonly #acl: readonly Acl[]
-  /** The proof that this client may delete its replies. Null until the first call, and after a failure. */
-  #trial: Promise<unknown> | null = null
   /** The reply nodes to delete at the end of this turn of the event loop. */
   #finished: string[] = []
 
-  constructor(queue: QueueLocation, acl: readonly Acl[]) {
+  constructor(queue: QueueLocation) {
     this.#zk = queue.zk
     this.#queue = queue
-    this.#acl = acl
   }
 
   /** Puts the job, and waits for its result. */
-  async call<Result>(job: NewJob & { readonly reply: string }, decode: (data: Uint8Array) => Result, signal: AbortSignal): Promise<Result> {
-    this.#trial ??= this.#tryReply()
-    await unlessAborted(signal, this.#trial)
-    const jobId = nodeNameOf(job.reply)
+  async call<Result>(job: NewJob, decode: (data: Uint8Array) => Result, signal: AbortSignal | null): Promise<Result> {
+    const { reply } = job
+    assert(reply !== null, 'a call must have a reply')
+    const jobId = nodeNameOf(reply)
     const writer = JobWriter.of(this.#zk, this.#queue.path)
     let path: string | null
     try {
@@ -49,35 +46,19 @@ export class JobCalls {
     } catch (error) {
       if (!isZooKeeperError(error) || !error.mayHaveBeenApplied) throw error
       // The put's transaction may still be under way.
-      void writer.settled(job.reply).then(() => this.#delete(job.reply))
+      void writer.settled(reply).then(() => this.#delete(reply))
       throw this.#givenUp(jobId, error)
     }
     try {
-      const ending = await this.#untilEnded(path, job.reply, signal).catch((error: unknown) => Promise.reject(this.#givenUp(jobId, error)))
+      const ending = await this.#untilEnded(path, reply, signal).catch((error: unknown) => Promise.reject(this.#givenUp(jobId, error)))
       return this.#resultOf(jobId, ending, decode)
     } finally {
-      this.#delete(job.reply)
-    }
-  }
-
-  /** A caller that may not delete its replies would fill the servers' memory with results for as long as its session lasts. */
-  async #tryReply(): Promise<void> {
-    const zk = this.#zk
-    const { paths } = this.#queue
-    const path = paths.reply(makeUuid(zk.runtime.random))
-    const trial = () => zk.transaction().create(path, '', { mode: 'ephemeral', acl: this.#acl }).check(path, -1).delete(path).commit()
-    try {
-      await createInDirectory(zk, paths.replies, this.#acl, null, () => retryAcrossSessions(zk, null, () => expectingErrors(trial)))
-    } catch (error) {
-      this.#trial = null
-      if (!isZooKeeperError(error, 'NO_AUTH')) throw error
-      const message = `call needs the permissions create, delete and read on ${paths.replies} and its children, so it has put no job`
-      throw new ZooKeeperError('NO_AUTH', message, { path: paths.replies, cause: error })
+      this.#delete(reply)
     }
   }
 
   /** `path` is null for a job that has already left the queue. */
-  async #untilEnded(path: string | null, reply: string, signal: AbortSignal): Promise<Ending> {
+  async #untilEnded(path: string | null, reply: string, signal: AbortSignal | null): Promise<Ending> {
     const zk = this.#zk
     let job = path === null ? null : layouts.parseJobName(nodeNameOf(path))
     for (;;) {
@@ -94,7 +75,7 @@ export class JobCalls {
   }
 
   /** kazoo or an operator can remove a job without a reply. Null if the job is gone. The next read then shows a reply that it has left. */
-  async #follow(job: layouts.JobName, signal: AbortSignal): Promise<layouts.JobName | null> {
+  async #follow(job: layouts.JobName, signal: AbortSignal | null): Promise<layouts.JobName | null> {
     const zk = this.#zk
     try {
       const stat = await retryAcrossSessions(zk, signal, () => zk.exists(this.#queue.paths.job(job.name)))

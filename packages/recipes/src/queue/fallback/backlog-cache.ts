@@ -54,6 +54,8 @@ export class BacklogState {
   view: QueueView | null = null
   /** When the client first saw each job of its last listing, unless the view knows. That stands for the ctime, which no listing shows. */
   seenMs: ReadonlyMap<string, number> = new Map()
+  /** The last listing of a short queue, if it has groups. It is updated instead of replaced, because it knows whose turn it is. */
+  grouped: JobListing | null = null
   /** Whether the last listing found no directory of jobs. */
   isMissing = false
   readonly jobs: SharedRead<JobListing> = new SharedRead()
@@ -179,11 +181,12 @@ function backlogOf(queue: ListedQueue, names: readonly string[]): JobListing {
   const { backlog } = queue.shared
   const nowMs = queue.zk.runtime.clock.nowMs()
   const seenMsOf = (name: string): number => backlog.seenMs.get(name) ?? nowMs
-  const jobs = new queues.JobListing()
+  const jobs = backlog.grouped ?? new queues.JobListing(0, () => queue.zk.runtime.clock.nowMs())
   jobs.setEntries(names, seenMsOf)
   warnIfQueueTooLong(queue.zk, queue.paths.entries, jobs.size, jobs.nameLength)
   if (jobs.size >= WATCHED_QUEUE_SIZE_MIN && queue.client.support.hasPersistentWatches)
     backlog.view ??= new QueueView(queue, jobs, () => (backlog.view = null))
+  backlog.grouped = backlog.view === null && jobs.index.hasGroups ? jobs : null
   backlog.seenMs = new Map(backlog.view === null ? names.map((name) => [name, seenMsOf(name)]) : [])
   return jobs
 }

@@ -31,6 +31,9 @@ const PIPELINED_FROM = 2
 /** A mark, and the space behind it. */
 const MARK_LENGTH = 37
 
+/** How long a worker skips a job whose group's node is still there, as it is for a moment after a running job was cancelled. */
+const TAKEN_GROUP_MS = 100
+
 const ONCE = { retry: retries.none }
 const NO_EXTRAS: Extras = { fence: null, waiter: null }
 const NO_DATA = new Uint8Array(0)
@@ -162,7 +165,8 @@ export class ClaimTransactions {
         const isMissing = isZooKeeperError(error, 'NO_NODE')
         const isAtJob = failed?.path.startsWith(`${paths.entries}/`) === true
         const isAtClaim = failed?.path.startsWith(`${paths.claims}/`) === true
-        const isLostRace = isMissing || isZooKeeperError(error, isAtClaim ? 'NODE_EXISTS' : 'BAD_VERSION')
+        const ofGroup = batch.candidates.find(({ groupPath }) => groupPath === failed?.path)
+        const isLostRace = isMissing || isZooKeeperError(error, isAtClaim || ofGroup ? 'NODE_EXISTS' : 'BAD_VERSION')
         if (isTransientError(error)) {
           mayHaveClaimed ||= isZooKeeperError(error) && error.mayHaveBeenApplied
           await backOffUntilConnected(this.#zk, null, ++lossCount)
@@ -175,7 +179,12 @@ export class ClaimTransactions {
         else if (mayHaveClaimed) return await this.#claims.hold(batch, isCounted)
         else if (isAtClaim && isMissing) {
           if (!(await this.#queue.claimsDirectory.create(null))) return
-        } else return
+        } else if (ofGroup && isMissing) {
+          if (!(await this.#queue.claimsDirectory.createGroups())) return
+        } else {
+          if (ofGroup) this.#queue.terms.waitFor(ofGroup.name.name, TAKEN_GROUP_MS)
+          return
+        }
         continue
       }
       this.#winCount += 1
@@ -191,8 +200,10 @@ export class ClaimTransactions {
   ): TransactionOperation[] {
     const data = encodeText(layouts.claimText(mark, hooksOf(this.#zk).name))
     const operations = fence === null ? [] : [fence(candidates.length)]
-    for (const { path, claimPath } of candidates)
-      for (const step of queues.claimOperationsOf(path, claimPath, isCounted)) operations.push(this.#operationOf(step, data))
+    for (const { path, claimPath, groupPath } of candidates) {
+      const steps = queues.claimOperationsOf({ job: path, claim: claimPath, group: groupPath }, isCounted)
+      for (const step of steps) operations.push(this.#operationOf(step, data))
+    }
     // It comes last, so that a transaction that is repeated after a lost reply fails at its own claims.
     if (departure !== null) operations.push(departure)
     return operations

@@ -17,7 +17,8 @@ import { hasHiddenPasswords, lastingAcl } from '../../nodes/existing-acl.ts'
 import { type WaitOptions } from '../../session/cancellation.ts'
 import { retryAcrossSessions } from '../../session/retry.ts'
 import { WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
-import { failureReasonPath } from '../failure-reasons.ts'
+import { CANCELLED, replyWriteOf } from '../calls/reply.ts'
+import { errorPathsOf } from '../failure-reasons.ts'
 import { withFreedQuota } from '../quota-reserve.ts'
 import { findJobs, followJob, handleOf, type JobSelector, type QueueLocation } from './find-jobs.ts'
 
@@ -73,7 +74,7 @@ export async function cancelJobs(
   })
 }
 
-/** Deletes the reason of a failed job in the same transaction, if it has one that this client may delete. */
+/** The same transaction deletes the job's reason or last error, and answers its caller, as far as the servers allow that. */
 async function cancelOne(
   queue: JobLocation,
   job: layouts.JobName,
@@ -88,13 +89,17 @@ async function cancelOne(
     const outcome = await removeUnclaimed(queue, [removal], changes, signal)
     return endsRunning && outcome === 'claimed' ? 'missing' : outcome
   }
-  const reason = failureReasonPath(queue.path, job)
-  if (reason === null) return await remove([])
-  try {
-    return await remove([{ type: 'delete', path: reason }])
-  } catch (error) {
-    if (!(error instanceof TransactionError) || error.path !== reason) throw error
-    return await remove([])
+  let more: TransactionOperation[] = errorPathsOf(queue.paths, job).map((path) => ({ type: 'delete', path }))
+  const reply = replyWriteOf(queue.paths, job, CANCELLED)
+  if (reply !== null) more.push(reply)
+  for (;;) {
+    try {
+      return await remove(more)
+    } catch (error) {
+      const rest = more.filter(({ path }) => !(error instanceof TransactionError) || path !== error.path)
+      if (rest.length === more.length) throw error
+      more = rest
+    }
   }
 }
 

@@ -52,7 +52,7 @@ export function refuseCopies(queue: QueueLocation, jobs: readonly layouts.JobNam
 export async function followJob(
   queue: QueueLocation,
   { name, firstName }: layouts.JobName,
-  signal: AbortSignal,
+  signal: AbortSignal | null,
 ): Promise<layouts.JobName | null> {
   const jobs = await lookUp(queue, 'id', layouts.jobIdOf(name), signal)
   const isSame = (other: layouts.JobName): boolean => layouts.withRank(other.firstName, 0) === layouts.withRank(firstName, 0)
@@ -86,7 +86,7 @@ async function lookUp(
   queue: QueueLocation,
   by: queues.JobQuery<'find'>['by'],
   text: string,
-  signal: AbortSignal,
+  signal: AbortSignal | null,
 ): Promise<layouts.JobName[]> {
   await retryAcrossSessions(queue.zk, signal, () => queue.zk.sync(queue.paths.entries))
   const [names = []] = await queue.extension.ask({ kind: 'find', by, texts: [text] }, signal)

@@ -9,11 +9,11 @@ import { type Job, JobQueue } from '../job-queue.ts'
 import { QueueExtension } from '../queue-extension.ts'
 import type { TakenEntry } from '../take/taken-entry.ts'
 import { findFailedJobs, findJobs, handleOf, type JobSelector, refuseCopies } from './find-jobs.ts'
-import { type JobState, jobStateOf, type ListedJob, pagesOf, readListedJob, type Steps, statOf, stepsOf } from './job-listing.ts'
+import { type JobState, jobStateOf, type ListedJob, pagesOf, readListedJobs, type Steps, statOf, stepsOf } from './job-listing.ts'
 
 /** The jobs of a queue, by state. */
 export interface JobCounts {
-  /** Jobs that a worker can take now. */
+  /** Jobs that are due and have no claim, including those that wait for their group. */
   readonly waiting: number
   /** Jobs that a worker has claimed. */
   readonly running: number
@@ -36,6 +36,8 @@ export interface FailedJob extends Failure {
   readonly id: string
   readonly path: string
   readonly data: Uint8Array
+  /** The option `group` of its put, or null. A failed job no longer holds that group back. */
+  readonly group: string | null
   /** Puts the job back, as `TakenEntry.requeue` does. Returns false if another client has taken it meanwhile. */
   requeue(options?: WaitOptions): Promise<boolean>
   /** Deletes the job and its reason. Returns false if another client has taken it meanwhile. */
@@ -96,8 +98,8 @@ export async function findJob<T>(
     if (job !== undefined) {
       const isClaimed = (await statOf(zk, paths.claim(job.name), signal)) !== null
       const state = jobStateOf(isClaimed, queue.dueMs(job), zk.runtime.clock.nowMs())
-      const listed = await readListedJob(queue, state, job, signal)
-      if (listed !== null) return Object.assign(listed, { state })
+      const [listed] = await readListedJobs(queue, state, [job], signal)
+      if (listed !== undefined) return Object.assign(listed, { state })
       continue
     }
     const names = await findFailedJobs(failed, handle, signal)
@@ -166,6 +168,7 @@ export async function readFailedJob(failed: JobQueue, name: layouts.JobName): Pr
     id: layouts.jobIdOf(path),
     path,
     data: node.data,
+    group: layouts.groupOf(name),
     ...failure,
     requeue: ending('requeuing', (taken, signal) => taken.requeue({ signal })),
     discard: ending('discarding', (taken, signal) => taken.acknowledge({ signal })),

@@ -7,6 +7,7 @@ import * as queues from '@tskeeper/protocol/queues'
 import { nodeNameOf, readNode } from '../../nodes/directory.ts'
 import { withRecipeTimeout } from '../../session/cancellation.ts'
 import { retryAcrossSessions } from '../../session/retry.ts'
+import { readLastError } from '../failure-reasons.ts'
 import type { Job, JobQueue } from '../job-queue.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 
@@ -15,6 +16,8 @@ export type JobState = 'waiting' | 'delayed' | 'running'
 
 /** Options of `jobs`. */
 export interface JobListOptions {
+  /** Lists only the jobs of this group. */
+  readonly group?: string | undefined
   /** The most jobs to list. No limit by default. */
   readonly limit?: number
   /** Continues after this job: the `path` of the previous page's last job, which need not exist any more. */
@@ -39,6 +42,12 @@ export interface ListedJob<T = Uint8Array> {
   readonly dueMs: number | null
   /** The attempts so far, including a running one. For a hidden job, only those up to its last retry. */
   readonly attempts: number
+  /** The option `group` of its put, or null. */
+  readonly group: string | null
+  /** The id of the first job of its group, if that is another one. This job cannot start before that one has ended. */
+  readonly heldBackBy: string | null
+  /** The error of its last failed attempt, as text. Null before the first retry, and if it was not stored or may not be read. */
+  readonly lastError: string | null
   /** The worker of a running job. Null for other jobs, and if the claim's ACL hides it. */
   readonly worker: JobWorker | null
   /** Decodes `data` with the queue's codec, or returns it without one. Throws the codec's error, or `NO_AUTH` if the job is hidden. */
@@ -77,18 +86,18 @@ export function jobIdOf(path: string | null): string | null {
 export async function* listJobs<T>(
   queue: JobQueue<T>,
   state: JobState,
-  { limit = Number.POSITIVE_INFINITY, after, signal }: JobListOptions,
+  { limit = Number.POSITIVE_INFINITY, after, group, signal }: JobListOptions,
 ): AsyncGenerator<ListedJob<Job<T, Uint8Array>>> {
   if (after !== undefined && layouts.parseJobName(nodeNameOf(after)) === null)
     throw new ZooKeeperError('BAD_ARGUMENTS', `after must be the path of a listed job, and is ${JSON.stringify(after)}`)
   const step = stepsOf(queue.zk, `listing the jobs of ${queue.path}`, signal)
   let wanted = limit
-  for await (const names of pagesOf(queue, state, after === undefined ? null : nodeNameOf(after), step)) {
+  const first = after === undefined ? null : nodeNameOf(after)
+  for await (const names of pagesOf(queue, state, first, step, PAGE, group && layouts.groupPrefix(group))) {
     // Jobs that have ended meanwhile do not count toward the limit, so only the last page is short.
     while (names.length > 0 && wanted > 0) {
       const page = names.splice(0, wanted)
-      const read = await step((signal) => Promise.all(page.map((name) => readListedJob(queue, state, name, signal))))
-      const jobs = read.filter((job) => job !== null)
+      const jobs = await step((signal) => readListedJobs(queue, state, page, signal))
       wanted -= jobs.length
       yield* jobs
     }
@@ -110,13 +119,15 @@ export async function* pagesOf<T>(
   first: string | null,
   step: Steps,
   size: number = PAGE,
+  group?: string,
 ): AsyncGenerator<layouts.JobName[]> {
-  const query = { kind: 'page', state, nowMs: zk.runtime.clock.nowMs(), isRankTime, count: NAMES_PAGE } as const
+  const query = { kind: 'page', state, nowMs: zk.runtime.clock.nowMs(), isRankTime, count: NAMES_PAGE, group } as const
   let after = first
   let zxid: number | null = null
   do {
     const page: queues.JobQueries['page']['answer'] = await step((signal) => extension.ask({ ...query, after, zxid }, signal))
-    const jobs = page.names.flatMap((name) => layouts.parseJobName(name) ?? [])
+    const named = page.names.flatMap((name) => layouts.parseJobName(name) ?? [])
+    const jobs = group === undefined ? named : named.filter((job) => job.group === group)
     // The client may have moved to a member without an index, whose listing also shows the later jobs.
     const zxidMax = page.zxid === null ? zxid : null
     for (let start = 0; start < jobs.length; start += size) {
@@ -159,11 +170,35 @@ export function jobStateOf(isClaimed: boolean, dueMs: number, nowMs: number): Jo
   return dueMs <= nowMs ? 'waiting' : 'delayed'
 }
 
-/** Returns null if the job has ended since it was listed. */
-export async function readListedJob<T>(
+/** Leaves out the jobs that have ended since they were listed. */
+export async function readListedJobs<T>(
+  queue: JobQueue<T>,
+  state: JobState,
+  jobs: readonly layouts.JobName[],
+  signal: AbortSignal,
+): Promise<ListedJob<Job<T, Uint8Array>>[]> {
+  const heads = await headsOf(queue, state === 'running' ? [] : jobs, signal)
+  const read = await Promise.all(jobs.map((job) => readListedJob(queue, state, job, heads.get(job.group) ?? null, signal)))
+  return read.filter((job) => job !== null)
+}
+
+/** The first job of each group of these jobs. */
+async function headsOf<T>(
+  { extension }: JobQueue<T>,
+  jobs: readonly layouts.JobName[],
+  signal: AbortSignal,
+): Promise<Map<string | null, layouts.JobName>> {
+  const texts = [...new Set(jobs.flatMap(({ group }) => group ?? []))]
+  const found = texts.length === 0 ? [] : await extension.ask({ kind: 'find', by: 'head', texts }, signal)
+  const heads = found.flat().flatMap((name) => layouts.parseJobName(name) ?? [])
+  return new Map(heads.map((head) => [head.group, head]))
+}
+
+async function readListedJob<T>(
   queue: JobQueue<T>,
   state: JobState,
   job: layouts.JobName,
+  head: layouts.JobName | null,
   signal: AbortSignal,
 ): Promise<ListedJob<Job<T, Uint8Array>> | null> {
   const path = queue.paths.job(job.name)
@@ -172,7 +207,11 @@ export async function readListedJob<T>(
     readNode(queue.zk, path, signal).catch((error: unknown) =>
       isZooKeeperError(error, 'NO_AUTH') ? undefined : Promise.reject(error),
     )
-  const [node, claim] = await Promise.all([read(path), state === 'running' ? read(queue.paths.claim(job.name)) : undefined])
+  const [node, claim, lastError] = await Promise.all([
+    read(path),
+    state === 'running' ? read(queue.paths.claim(job.name)) : undefined,
+    readLastError(queue.zk, queue.paths, job, signal),
+  ])
   if (node === null || claim === null) return null
   const dueMs = queue.dueMs(job)
   const listed = {
@@ -183,6 +222,10 @@ export async function readListedJob<T>(
     firstDueMs: node === undefined ? job.idTimeMs || null : layouts.firstDueMs(job, node.stat.ctime, queue.isRankTime),
     dueMs: layouts.isDelayed({ retryAtMs: dueMs }) ? dueMs : null,
     attempts: job.attempts + (node === undefined ? 0 : Math.max(0, layouts.claimCountOf(node.stat))),
+    group: layouts.groupOf(job),
+    heldBackBy: head === null || head.lastingId === job.lastingId ? null : layouts.jobIdOf(head.name),
+    // The error may quote the job's data.
+    lastError: node === undefined ? null : lastError,
     worker: claim === undefined ? null : workerOf(claim),
   }
   const decode = (): Job<T, Uint8Array> => {

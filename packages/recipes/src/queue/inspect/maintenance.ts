@@ -19,7 +19,8 @@ import { ensureDirectory, listDirectory, readNode } from '../../nodes/directory.
 import { hasHiddenPasswords, lastingAcl } from '../../nodes/existing-acl.ts'
 import { retryAcrossSessions } from '../../session/retry.ts'
 import { WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
-import { failureReasonPath } from '../failure-reasons.ts'
+import { CANCELLED, replyWriteOf } from '../calls/reply.ts'
+import { errorPathsOf, failureReasonPath } from '../failure-reasons.ts'
 import { JobQueue } from '../job-queue.ts'
 import { QueuePaths } from '../queue-paths.ts'
 import { settingAcl } from '../queue-setting.ts'
@@ -140,28 +141,33 @@ async function* afterFirst(
   yield* pages
 }
 
-/** For each job, what deletes it, and its reason if it has failed. */
+/** For each job, what deletes it, and its reason or last error, and what answers its caller. */
 async function deletionsOf(queue: QueueLocation, jobs: readonly layouts.JobName[], signal: AbortSignal): Promise<Removal[]> {
-  const { zk, path } = queue
-  if (jobs.every((job) => failureReasonPath(path, job) === null)) return jobs.map(({ name }) => ({ name, more: [] }))
+  const { zk, path, paths } = queue
+  const moreOf = (job: layouts.JobName): TransactionOperation[] => {
+    const reply = replyWriteOf(paths, job, CANCELLED)
+    const deletions = errorPathsOf(paths, job).map((node) => ({ type: 'delete', path: node }) as const)
+    return reply === null ? deletions : [...deletions, reply]
+  }
+  const removals = jobs.map((job) => ({ job, name: job.name, more: moreOf(job) }))
+  if (removals.every(({ more }) => more.length === 0)) return removals
   const childCountOf = async (node: string): Promise<number> => {
     const stat = await statOf(zk, node, signal)
     return stat === null || stat === 'hidden' ? 0 : stat.numChildren
   }
-  const [reasonCount, jobCount] = await Promise.all([childCountOf(queue.paths.reasons), childCountOf(queue.paths.entries)])
-  // Usually all jobs have a reason, or none. A wrong guess only fails the batch.
-  const exists = async (reason: string): Promise<boolean> => {
-    if (reasonCount === 0) return false
-    if (reasonCount >= jobCount) return true
-    const stat = await statOf(zk, reason, signal)
+  const [reasonCount, jobCount] = await Promise.all([childCountOf(paths.reasons), childCountOf(paths.entries)])
+  const exists = async (job: layouts.JobName, node: string): Promise<boolean> => {
+    // Usually all failed jobs have a reason, or none. A wrong guess only fails the batch.
+    const isReason = node === failureReasonPath(path, job)
+    if (isReason && (reasonCount === 0 || reasonCount >= jobCount)) return reasonCount > 0
+    const stat = await statOf(zk, node, signal)
     return stat !== null && stat !== 'hidden'
   }
-  const deletionOf = async (job: layouts.JobName): Promise<Removal> => {
-    const reason = failureReasonPath(path, job)
-    const hasReason = reason !== null && (await exists(reason))
-    return { name: job.name, more: hasReason ? [{ type: 'delete', path: reason }] : [] }
+  const deletionOf = async ({ job, name, more }: (typeof removals)[number]): Promise<Removal> => {
+    const verdicts = await Promise.all(more.map((operation) => exists(job, operation.path)))
+    return { name, more: more.filter((_, at) => verdicts[at]) }
   }
-  return await Promise.all(jobs.map(deletionOf))
+  return await Promise.all(removals.map(deletionOf))
 }
 
 /** Adds to the deletion of each failed job its copy in `queue`. Leaves out the jobs that cannot be copied without a claim. */
@@ -179,8 +185,9 @@ async function requeuesOf(
     const [value, acl] = (await unless(['NO_NODE', 'NO_AUTH'], reading)) ?? [null, []]
     if (value === null || hasHiddenPasswords(acl)) return null
     const job = layouts.parseJobName(name) as layouts.JobName
-    const path = queue.paths.job(layouts.requeuedName(job) as string)
-    const copy: TransactionOperation = { type: 'create', path, data: value.isNull ? null : value.data, acl }
+    const { name: requeued, mode } = layouts.requeuedNode(job) as layouts.Recreation
+    const path = queue.paths.job(requeued)
+    const copy: TransactionOperation = { type: 'create', path, data: value.isNull ? null : value.data, mode, acl }
     return { name, version: value.stat.version, more: [...more, copy], byteCount: value.data.length + JSON.stringify(acl).length }
   }
   const requeues = await Promise.all(deletions.map(requeueOf))

@@ -70,13 +70,18 @@ export class LeaderClaims {
   /** The claims of a request that has failed. Asking the leader again would make others, and leave these until the session ends. */
   async #findLostClaims(error: unknown, mark: string): Promise<Grant> {
     const zk = this.#zk
-    const directory = this.#queue.home.paths.claims
+    const { paths: queue } = this.#queue.home
+    const directory = queue.claims
     if (!isZooKeeperError(error) || !(error.mayHaveBeenApplied || isTransientError(error))) throw error
     if (!error.mayHaveBeenApplied) return { areCounted: [], names: () => [] }
-    const paths = await retryInSession(zk, null, () => zk.sync(directory).then(() => zk.getEphemerals(directory)))
+    const paths = await retryInSession(zk, null, () => zk.sync(directory).then(() => zk.getEphemerals(queue.queue)))
     const claims = paths.filter((path) => parentPathOf(path) === directory)
     const nodes = await Promise.all(claims.map((path) => readNode(zk, path, null)))
     const own = claims.filter((_, at) => nodes[at] && layouts.parseClaimText(decodeText(nodes[at].data)).mark === mark)
+    // Somebody may have deleted a claim meanwhile, but not its group's node.
+    const held = new Set(own.map((path) => queue.groupOf(layouts.parseJobName(nodeNameOf(path)) as layouts.JobName)))
+    const others = paths.filter((path) => parentPathOf(path) === queue.groups && !held.has(path))
+    await Promise.all(others.map((path) => this.#claims.leaveGroup(path, mark)))
     return { areCounted: own.map(() => true), names: () => own.map(nodeNameOf) }
   }
 }

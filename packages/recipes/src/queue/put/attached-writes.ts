@@ -27,7 +27,7 @@ import { admitAttachedPuts, isKnownToHaveNoQuota } from '../quota-reserve.ts'
 import { LOSSES_MAX, SMALL_DATA_BYTES } from './batch-write.ts'
 import { LOOKUP_BY_LEADER } from './job-keys.ts'
 import { JobWriter } from './job-writer.ts'
-import { creationOf, type JobDraft, keysOf } from './new-job.ts'
+import { creationOf, type JobDraft, keysOf, markerFor } from './new-job.ts'
 import { type Failure, type Refusal, refusalOf } from './refusal.ts'
 
 /** A job for a queue, as its `put` would add it. */
@@ -127,6 +127,7 @@ export class AttachedWrites {
     const puts = this.#writes
     if (this.hasKeys || puts.length > SHARED_PUTS_MAX || !puts.every(isPut) || this.#dataSize > SMALL_DATA_BYTES) return null
     if (!puts.every(({ queue }) => isKnownToHaveNoQuota(this.#zk, queue))) return null
+    if (puts.some(({ job }) => job.group !== null) && !ClientState.of(this.#zk).support.allowsGroups) return null
     return puts.map(({ queue, job }) => creationOf(entriesOf(queue), job.stamp()))
   }
 
@@ -160,6 +161,7 @@ export class AttachedWrites {
       const acl = this.#aclOf(queue)
       const makeReceipt = (): Promise<string> => writer.receipt.pathInSession(acl)
       admissions.use(writer.hold())
+      if (jobs.some(({ group }) => group !== null)) await writer.extension.requireGroups()
       admissions.use(await admitAttachedPuts(this.#zk, this.#source, queue, jobs.length, acl, makeReceipt))
     }
     for (let failures = 1; ; failures += 1) {
@@ -235,7 +237,10 @@ export class AttachedWrites {
     }
     await Promise.all(this.#keyed.values().map(guardKeys))
     if (this.#fullTargets.size > 0) await this.#planDirectories(plan, unfenced)
-    for (const queue of byLeader) plan.guards.set({ type: 'check', path: entriesOf(queue), version: queues.QUEUE_MARKER }, queue)
+    for (const queue of byLeader) {
+      const version = markerFor(this.#targets.get(queue) ?? [])
+      plan.guards.set({ type: 'check', path: entriesOf(queue), version }, queue)
+    }
     for (const write of this.#writes) {
       if (!isPut(write)) {
         plan.writes.set(write, null)

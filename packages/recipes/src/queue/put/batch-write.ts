@@ -13,8 +13,7 @@ import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { assert } from '@tskeeper/protocol/basics'
 import * as layouts from '@tskeeper/protocol/layouts'
-import { QUEUE_MARKER } from '@tskeeper/protocol/queues'
-import { ensureDirectory } from '../../nodes/directory.ts'
+import { ensureDirectory, parentPathOf } from '../../nodes/directory.ts'
 import {
   backOffUntilConnected,
   isSessionExpiredError,
@@ -22,12 +21,13 @@ import {
   retryAcrossSessions,
   untilConnected,
 } from '../../session/retry.ts'
+import type { ReplyRights } from '../calls/reply-rights.ts'
 import type { Waiter } from '../fallback/client-wait-queue.ts'
 import type { QueueExtension } from '../queue-extension.ts'
 import { type Batch, dataSize } from './batches.ts'
 import { type Attempt, type Delivery, deliveryAfter, isOvertaken, isUnrewritten, type Plan, UNSENT } from './delivery.ts'
 import { BY_LEADER, type JobKeys, type KeyLookup, LOOKUP_BY_LEADER } from './job-keys.ts'
-import { creationOf, keysOf } from './new-job.ts'
+import { creationOf, isPlain, keysOf, markerFor, replyCreationsOf } from './new-job.ts'
 import { isRefusedByReceipt, type ReceiptKeeper } from './receipt.ts'
 
 /**
@@ -47,6 +47,7 @@ export interface Target {
   readonly extension: QueueExtension
   readonly keys: JobKeys
   readonly receipt: ReceiptKeeper
+  readonly replyRights: ReplyRights
 }
 
 /** For each job its path, `DUPLICATE`, or null if the reply was lost and the job was already consumed. */
@@ -90,9 +91,12 @@ export class BatchWrite {
   /** Plans a transaction and sends it. Returns null if another try is needed. */
   async #sendNew(failures: number): Promise<Paths | null> {
     assert(this.#delivery.kind === 'unsent', 'a batch in doubt must keep its plan')
-    const { keys, receipt: keeper } = this.#target
+    const { keys, receipt: keeper, extension, replyRights } = this.#target
     const batch = this.#batch
     if (this.#isUnwanted) return []
+    if (!batch.every(isPlain) && !extension.allowsGroups) await extension.requireGroups()
+    const call = batch.find(({ reply }) => reply !== null)
+    if (call !== undefined && !replyRights.areProven) await replyRights.prove(call.acl)
     const receipt = keeper.current ?? (await keeper.make(batch[0]?.acl ?? []))
     const keyed = batch.find(({ key }) => key !== null)
     if (keyed === undefined) return await this.#sendIfWanted({ plan: { added: batch, lookup: null }, receipt }, null, failures)
@@ -134,7 +138,8 @@ export class BatchWrite {
     if (lookup !== null) operations.push({ type: 'set', path: receipts, data: '', version: lookup.keysVersion })
     const firstJob = operations.length
     for (const job of added) operations.push(creationOf(entries, job))
-    if (lookup?.keysVersion === BY_LEADER) operations.push({ type: 'check', path: entries, version: QUEUE_MARKER })
+    operations.push(...replyCreationsOf(added))
+    if (lookup?.keysVersion === BY_LEADER) operations.push({ type: 'check', path: entries, version: markerFor(added) })
     using limit = this.#mayBeTooLarge ? this.#abortAfterLosses() : null
     const options = limit === null ? { retry: retries.none } : { retry: retries.none, signal: limit.signal }
     const results = await expectingErrors(() => zk.multi(operations, options))
@@ -189,7 +194,9 @@ export class BatchWrite {
   async #prepareNextTry(plan: Plan, error: unknown, failures: number): Promise<void> {
     const { zk, entries, extension, keys } = this.#target
     const isDirectoryMissing = error instanceof TransactionError && error.code === 'NO_NODE' && error.failedIndex > 0
-    if (isDirectoryMissing) await ensureDirectory(zk, entries, this.#batch[0]?.acl ?? [], null)
+    const call = isDirectoryMissing ? this.#batch.find(({ reply }) => reply === error.path) : undefined
+    if (call?.reply) await ensureDirectory(zk, parentPathOf(call.reply), call.acl, null)
+    else if (isDirectoryMissing) await ensureDirectory(zk, entries, this.#batch[0]?.acl ?? [], null)
     else if (isOvertaken(error)) keys.hasRivals = true
     else if (isUnrewritten(error, plan) && error.code === 'BAD_VERSION') extension.noteRefusal()
     else if (isUnrewritten(error, plan)) await extension.untilReady(failures, null)

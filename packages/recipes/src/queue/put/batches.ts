@@ -23,7 +23,7 @@ export function takeBatch(pending: Set<PendingJob>, countMax: number): Batch {
   const batch: PendingJob[] = []
   let byteCount = 0
   for (const job of pending) {
-    byteCount += byteCountMax(job.data)
+    byteCount += byteCountMax(job.data) + (job.group?.length ?? 0)
     if (batch.length === countMax) break
     if (batch.length > 0 && byteCount > BATCH_BYTES_MAX) break
     // Jobs without a key must not wait for the reads and the turn that a later job's key needs.
@@ -34,16 +34,20 @@ export function takeBatch(pending: Set<PendingJob>, countMax: number): Batch {
   return batch
 }
 
-/** Splits a batch wherever the ACL changes, and between jobs with and without a key. */
+/** Splits a batch wherever the ACL changes, and between jobs that differ in having a key, a reply, or a group. */
 export function uniformRuns(batch: Batch): Batch[] {
   const runs: PendingJob[][] = []
   for (const [index, job] of batch.entries()) {
     const previous = batch[index - 1]
-    const isAlike = job.acl === previous?.acl && (job.key === null) === (previous.key === null)
+    const isAlike = job.acl === previous?.acl && kindOf(job) === kindOf(previous)
     if (isAlike) runs.at(-1)?.push(job)
     else runs.push([job])
   }
   return runs
+}
+
+function kindOf({ key, reply, group }: NewJob): string {
+  return [key, reply, group].map((part) => part === null).join()
 }
 
 /** The size of the jobs' data in bytes. */

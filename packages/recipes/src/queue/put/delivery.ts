@@ -1,6 +1,6 @@
 // What a producer knows about the transaction of a batch:
 //
-//   set receipt | with keys: set the receipts' directory | create each job | if the leader looks the keys up: marker
+//   set receipt | with keys: set the receipts' directory | create each job | create each reply | if the leader looks the keys up: marker
 //
 //   state      what holds                                    the next try
 //   unsent     no transaction of the batch was applied       makes a new plan, with the client's present receipt
@@ -44,8 +44,8 @@ export function isOvertaken(error: unknown): boolean {
 }
 
 /** Whether the leader has not looked the keys up: it lacks the extension (`BAD_VERSION`), or its index is not ready. */
-export function isUnrewritten(error: unknown, { added, lookup }: Plan): error is TransactionError {
+export function isUnrewritten(error: unknown, { lookup }: Plan): error is TransactionError {
   if (lookup?.keysVersion !== BY_LEADER || !(error instanceof TransactionError)) return false
-  const isAtMarker = error.failedIndex === added.length + 2
+  const isAtMarker = error.failedIndex === error.partCodes.length - 1
   return isAtMarker && (error.code === 'BAD_VERSION' || error.code === 'BAD_ARGUMENTS')
 }

@@ -5,6 +5,7 @@ import { isZooKeeperError, type Stat, type ZooKeeper } from '@tskeeper/client'
 import { rootClientOf } from '../../nodes/directory.ts'
 import { EventLoopTurn, unlessAborted } from '../../session/cancellation.ts'
 import { markMaybeApplied } from '../../session/write-outcome-tracker.ts'
+import { ReplyRights } from '../calls/reply-rights.ts'
 import { sendAtEndOfTurn } from '../end-of-turn.ts'
 import { BACKLOG_TESTED_MAX, warnIfQueueTooLong } from '../fallback/backlog-cache.ts'
 import { QueueExtension } from '../queue-extension.ts'
@@ -13,7 +14,7 @@ import { nodeQuotaAboveReserve, quotaErrorForPut, remainingNodeQuota } from '../
 import { BatchWrite, DUPLICATE, type Target } from './batch-write.ts'
 import { BATCH_JOBS_MAX, type Batch, type PendingJob, takeBatch, uniformRuns } from './batches.ts'
 import { JobKeys } from './job-keys.ts'
-import { keysOf, type NewJob } from './new-job.ts'
+import { extraNodesOf, keysOf, type NewJob } from './new-job.ts'
 import { ReceiptKeeper } from './receipt.ts'
 
 /** A batch uses only a share of the remaining quota, so that the batches of this many producers fit at once. */
@@ -32,6 +33,7 @@ export class JobWriter implements Target {
   readonly extension: QueueExtension
   readonly keys: JobKeys
   readonly receipt: ReceiptKeeper
+  readonly replyRights: ReplyRights
   readonly #path: string
   readonly #pending = new Set<PendingJob>()
   /** For each deduplication key, a promise that resolves when all its puts have settled, including cancelled ones. */
@@ -51,6 +53,7 @@ export class JobWriter implements Target {
     this.extension = new QueueExtension(home)
     this.keys = new JobKeys(home, this.extension)
     this.receipt = new ReceiptKeeper(zk, this.receipts)
+    this.replyRights = new ReplyRights(zk, home.paths)
   }
 
   /** Returns the client's writer for a queue. All queue objects for the path share it, so there is only one receipt. */
@@ -84,8 +87,8 @@ export class JobWriter implements Target {
   async add(job: NewJob, signal: AbortSignal | null): Promise<string | null> {
     signal?.throwIfAborted()
     const { promise: adding, resolve, reject } = Promise.withResolvers<string | null>()
-    const { prefix, dueMs, key, data, acl } = job
-    const pending: PendingJob = { prefix, dueMs, key, data, acl, signal, resolve, reject }
+    const { prefix, dueMs, key, group, reply, data, acl } = job
+    const pending: PendingJob = { prefix, dueMs, key, group, reply, data, acl, signal, resolve, reject }
     this.#pending.add(pending)
     if (key !== null) this.#trackKey(key, adding)
     if (!this.#isWriting) this.#writeSoon()
@@ -94,13 +97,14 @@ export class JobWriter implements Target {
     } catch (error) {
       if (!signal?.aborted) throw error
       const wasWaiting = this.#pending.delete(pending)
+      if (!wasWaiting && reply !== null) this.#trackKey(reply, adding)
       if (!wasWaiting) throw markMaybeApplied(error, this.entries)
       resolve(null)
       throw error
     }
   }
 
-  /** Resolves when no earlier call can still add a job with this `keyPrefix`. */
+  /** Resolves when no earlier call can still add a job with this `keyPrefix`, or a cancelled one with this path of its reply. */
   settled(key: string): Promise<unknown> {
     return this.#keyed.get(key) ?? Promise.resolve()
   }
@@ -143,7 +147,8 @@ export class JobWriter implements Target {
     const countMax = Math.min(this.#pending.size, BATCH_JOBS_MAX)
     const reading = remainingNodeQuota(this.zk, this.#path)
     if (this.#isNearQuota) this.#capacity = await reading
-    const capacity = this.#capacity
+    const [first] = this.#pending
+    const capacity = this.#capacity === null || first === undefined ? this.#capacity : this.#capacity - extraNodesOf(first)
     const spare = nodeQuotaAboveReserve(capacity)
     const refusal = capacity !== null && spare < 0 ? await this.#quotaError(capacity) : null
     const share = Math.max(1, Math.floor(spare / PRODUCERS_MAX))

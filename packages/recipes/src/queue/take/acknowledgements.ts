@@ -44,7 +44,7 @@ export class Acknowledgements {
     let length = operations.length * this.#zk.chroot.length
     for (const operation of operations) {
       length += operation.path.length
-      if (operation.type === 'create') length += operation.data?.length ?? 0
+      if (operation.type === 'create' || operation.type === 'set') length += operation.data?.length ?? 0
     }
     return length
   }

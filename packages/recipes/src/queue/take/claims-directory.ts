@@ -1,4 +1,4 @@
-// Creates a queue's directory of claims when a worker is about to claim a job.
+// Creates a queue's directory of claims, or that of its groups, when a worker is about to claim a job.
 
 import { type Acl, isZooKeeperError, OPEN_ACL, Perm } from '@tskeeper/client'
 import { isOpenAcl } from '@tskeeper/protocol'
@@ -45,6 +45,13 @@ export class ClaimsDirectory {
   async create(signal: AbortSignal | null, areJobsOpen = false): Promise<boolean> {
     const acl = this.#acl === OPEN_ACL && !areJobsOpen ? await this.#aclLikeJobs(signal) : this.#acl
     if (acl !== null) await ensureDirectory(this.#home.zk, this.#home.paths.claims, acl, signal)
+    return acl !== null
+  }
+
+  /** Like `create`. The nodes of groups belong to the claims, and are as closed. */
+  async createGroups(): Promise<boolean> {
+    const acl = this.#acl === OPEN_ACL ? await this.#aclLikeJobs(null) : this.#acl
+    if (acl !== null) await ensureDirectory(this.#home.zk, this.#home.paths.groups, acl, null)
     return acl !== null
   }
 

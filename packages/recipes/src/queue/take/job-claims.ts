@@ -9,6 +9,7 @@ import type { HeldJob } from '@tskeeper/client/internal/recipe-hooks'
 import { loggerOf } from '@tskeeper/client/internal/warning-logger'
 import * as layouts from '@tskeeper/protocol/layouts'
 import { nodeNameOf, readNode } from '../../nodes/directory.ts'
+import { deleteOwnEphemeral } from '../../nodes/protected-create.ts'
 import { handlerBackoffMs } from '../../session/background-loop.ts'
 import { Cancellation, unlessAborted, untilDoneOrAborted } from '../../session/cancellation.ts'
 import { isQuotaOrMemoryError, isSessionExpiredError } from '../../session/retry.ts'
@@ -31,6 +32,8 @@ export interface Candidate {
   readonly name: layouts.JobName
   readonly path: string
   readonly claimPath: string
+  /** The node that its claim creates for its group, or null. */
+  readonly groupPath: string | null
   /** `spent`: the job was claimed, but had no attempts left. */
   outcome: 'unclaimed' | 'spent' | TakenEntry | { readonly error: unknown }
 }
@@ -71,7 +74,7 @@ export class JobClaims {
 
   candidateOf(name: layouts.JobName): Candidate {
     const { paths } = this.#queue.home
-    return { name, path: paths.job(name.name), claimPath: paths.claim(name.name), outcome: 'unclaimed' }
+    return { name, path: paths.job(name.name), claimPath: paths.claim(name.name), groupPath: paths.groupOf(name), outcome: 'unclaimed' }
   }
 
   /** Waits until `claiming` has given the candidates their outcomes. Gives the jobs back if the caller cancels. Rejects only with none. */
@@ -143,6 +146,7 @@ export class JobClaims {
     const pending: Promise<void>[] = []
     for (const [index, candidate] of candidates.entries()) {
       const own = first ?? others[index - 1] ?? null
+      if (own === null && candidate.groupPath !== null) pending.push(this.leaveGroup(candidate.groupPath, mark))
       if (own === null) continue
       const { ephemeralOwner, czxid } = own.value.stat
       const isWatched = own !== first || index === 0
@@ -157,6 +161,14 @@ export class JobClaims {
   holdSent(candidate: Candidate, job: HeldJob, sessionId: bigint, isCounted: boolean): Promise<void> | null {
     const claim = this.#claimOf(candidate, sessionId, job.czxid, { proof: 'check', extension: this.#queue.extension })
     return this.#fill(candidate, claim, { status: 'fulfilled', value: job }, isCounted)
+  }
+
+  /** Deletes a group's node if it has this mark, for a claim that was deleted before this client could read it. Never rejects. */
+  async leaveGroup(path: string, mark: string): Promise<void> {
+    const node = await readNode(this.#zk, path, null).catch(() => null)
+    if (node === null || layouts.parseClaimText(decodeText(node.data)).mark !== mark) return
+    const { ephemeralOwner: sessionId, czxid } = node.stat
+    await deleteOwnEphemeral(this.#zk, { path, sessionId, czxid }).catch(() => undefined)
   }
 
   async #abandonAll(candidates: readonly Candidate[], claiming: Promise<void>): Promise<void> {
@@ -189,10 +201,10 @@ export class JobClaims {
     return layouts.parseClaimText(decodeText(watched.value.data)).mark === mark ? watched : null
   }
 
-  #claimOf({ claimPath, name }: Candidate, sessionId: bigint, czxid: bigint, origin: Origin): Claim {
+  #claimOf({ claimPath, groupPath, name }: Candidate, sessionId: bigint, czxid: bigint, origin: Origin): Claim {
     const zk = this.#zk
     const grantedAtMs = zk.runtime.clock.monotonicMs()
-    return new Claim({ zk, path: claimPath, name: name.name, options: this.#nodeOptions, sessionId, czxid, grantedAtMs }, origin)
+    return new Claim({ zk, path: claimPath, name: name.name, options: this.#nodeOptions, sessionId, czxid, grantedAtMs }, origin, groupPath)
   }
 
   /** Gives a claimed candidate its outcome. Returns a promise only if that needs further requests. It never rejects. */

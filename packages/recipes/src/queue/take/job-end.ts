@@ -1,15 +1,17 @@
 // The transaction that ends an attempt. It deletes the claim and the job. An acknowledgement adds its attached writes. A retry, a failure
 // or a requeue *moves* the job: it also creates a successor with the job's data and ACL.
 //
-//   check of the claim | delete claim | delete job | successor and reasons, or attached writes
+//   check of the claim | delete claim | delete job | delete group's node | successor and reasons | reply | attached writes
 //
-// `claim.ts` says when there is a check. The two deletes must be the first ones, because the leader knows a job's end by them.
+// `claim.ts` says when there is a check. The two deletes must be the first ones, because the leader knows a job's end by them. Reasons
+// and the reply never keep a job from ending: if the servers refuse them, the transaction is repeated with less.
 
 import {
   type Acl,
   isZooKeeperError,
   OPEN_ACL,
   type OperationOptions,
+  TransactionError,
   type TransactionOperation,
   type ZooKeeper,
   ZooKeeperError,
@@ -19,10 +21,12 @@ import { isOpenAcl } from '@tskeeper/protocol'
 import { ensureDirectory, parentPathOf } from '../../nodes/directory.ts'
 import { hasHiddenPasswords, lastingAcl, nearestAcl } from '../../nodes/existing-acl.ts'
 import { GuardedEphemeralWrite } from '../../nodes/guarded-write.ts'
-import { backOffUntilConnected, isSessionExpiredError, isTransientError, retryInSession } from '../../session/retry.ts'
+import { backOffUntilConnected, isQuotaOrMemoryError, isSessionExpiredError, isTransientError, retryInSession } from '../../session/retry.ts'
 import { WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
+import { emptied, type ReplyWrite } from '../calls/reply.ts'
 import { maybeSweepFailureReasons } from '../failure-reasons.ts'
 import type { AttachedWrites } from '../put/attached-writes.ts'
+import { LOSSES_MAX, SMALL_DATA_BYTES } from '../put/batch-write.ts'
 import { hasQuotaForFailureReason, withFreedQuota } from '../quota-reserve.ts'
 import { type Claim, isCheckFailed, isCheckRefused, type Proof } from './claim.ts'
 import type { SourceQueue } from './source-queue.ts'
@@ -31,15 +35,17 @@ import type { SourceQueue } from './source-queue.ts'
 export interface Successor {
   readonly path: string
   readonly mode: 'persistent' | 'persistent-sequential'
-  /** The node that stores why the job failed. */
-  readonly reason?: { readonly path: string; readonly text: string }
+  /** The node that stores why the attempt has failed. */
+  readonly reason?: { readonly path: string; readonly text: string } | undefined
 }
 
 export interface EndingJob {
   readonly path: string
   readonly claim: Claim
-  /** For a job of the queue `failed`, the node with its reason. Null if it has none. */
-  readonly reasonPath: string | null
+  /** The nodes with the job's reason or last error that end with it. They need not exist. */
+  readonly errorPaths: readonly string[]
+  /** Null unless the job is a call that ends for good. */
+  readonly reply: ReplyWrite | null
   /** Null for an acknowledgement. */
   readonly successor: Successor | null
   /** Null unless it is an acknowledgement with attached writes. */
@@ -56,19 +62,27 @@ export function endJob(queue: SourceQueue, job: EndingJob, shared: SharedAttempt
 
 /** The operations of a job's end if they may share a transaction with those of other jobs. Otherwise null. */
 export function sharedEndOf(job: EndingJob): TransactionOperation[] | null {
-  const { claim, successor, reasonPath, attached } = job
-  if (successor !== null || reasonPath !== null || claim.proof === 'read') return null
-  if (claim.node.zk.state !== 'connected' || claim.isOver) return null
-  if (attached === null) return ownOperationsOf(job, claim.proof)
-  const puts = attached.sharedOperations()
-  return puts && [...ownOperationsOf(job, claim.proof), ...puts]
+  const { claim, successor, errorPaths, reply, attached } = job
+  if (successor !== null || errorPaths.length > 0 || claim.proof === 'read') return null
+  if (claim.node.zk.state !== 'connected' || claim.isOver || isLarge(reply)) return null
+  const puts = attached === null ? [] : attached.sharedOperations()
+  if (puts === null) return null
+  const operations = ownOperationsOf(job, claim.proof)
+  if (reply !== null) operations.push(reply)
+  operations.push(...puts)
+  return operations
 }
 
 /** The operations with which every end begins, shared or alone. */
 function ownOperationsOf({ claim, path }: EndingJob, proof: Proof): TransactionOperation[] {
   const operations = claim.deletion(proof)
   operations.push({ type: 'delete', path })
+  if (claim.groupPath !== null) operations.push({ type: 'delete', path: claim.groupPath })
   return operations
+}
+
+function isLarge(reply: ReplyWrite | null): boolean {
+  return reply !== null && reply.data.length > SMALL_DATA_BYTES
 }
 
 class JobEnd {
@@ -80,8 +94,10 @@ class JobEnd {
   #hasTried: boolean
   /** Whether a transaction whose reply was lost may have ended the job. */
   #isInDoubt: boolean
-  /** Whether the transaction creates or deletes the nodes of reasons. They are given up before anything else is. */
-  #includesReasons = false
+  // What the next try includes of the parts that the job can end without.
+  #newReason: Successor['reason']
+  #errorPaths: readonly string[]
+  #reply: ReplyWrite | null
 
   constructor(queue: SourceQueue, job: EndingJob, shared: SharedAttempt, changes: WriteOutcomeTracker) {
     this.#zk = queue.home.zk
@@ -90,16 +106,18 @@ class JobEnd {
     this.#changes = changes
     this.#hasTried = shared !== 'none'
     this.#isInDoubt = shared === 'in doubt'
+    this.#errorPaths = job.errorPaths
+    this.#reply = job.reply
   }
 
   async run(): Promise<void> {
     const { paths } = this.#queue.home
-    const { claim, successor, reasonPath } = this.#job
-    const hasNewReason = successor?.reason !== undefined
-    this.#includesReasons = (hasNewReason && (await hasQuotaForFailureReason(this.#zk, paths.queue))) || reasonPath !== null
+    const { claim, successor } = this.#job
+    const reason = successor?.reason
+    if (reason !== undefined && (await hasQuotaForFailureReason(this.#zk, paths.queue))) this.#newReason = reason
     await this.#commitWithRetries()
     claim.noteEnded()
-    if (hasNewReason) void maybeSweepFailureReasons(this.#zk, paths.failed.queue)
+    if (reason !== undefined) void maybeSweepFailureReasons(this.#zk, paths.failed.queue)
   }
 
   async #commitWithRetries(): Promise<void> {
@@ -112,9 +130,11 @@ class JobEnd {
     }
     for (let failures = 1; ; failures += 1) {
       try {
-        if (this.#includesReasons && successor?.reason) return await commit()
+        if (this.#newReason !== undefined) return await commit()
         return await withFreedQuota(this.#zk, this.#queue.home.paths.queue, 'move an entry', { ownClaims: 1 }, commit)
       } catch (error) {
+        this.#isInDoubt ||= isZooKeeperError(error) && error.mayHaveBeenApplied
+        if (this.#leaveOutCause(error, failures)) continue
         if (attached?.refusal) throw error
         const isMissing = isZooKeeperError(error, 'NO_NODE')
         const isClaimMissing = isMissing && error.path === claim.node.path
@@ -123,13 +143,39 @@ class JobEnd {
         if (orphan !== undefined) continue
         // A missing job does not prove that the attached writes were made: the job may have been cancelled.
         if (this.#isInDoubt && isMissing && attached === null && (await this.#isJobGone())) return
-        this.#isInDoubt ||= isZooKeeperError(error) && error.mayHaveBeenApplied
         if (isTransientError(error)) await backOffUntilConnected(this.#zk, null, failures)
-        // An ACL, a quota or the size limit may have rejected only the operations on reasons.
-        else if (this.#includesReasons && !isClaimMissing) this.#includesReasons = false
-        else throw isLoss(error) ? lostClaimError(path, this.#isInDoubt, error) : error
+        else if (isLoss(error) && (isClaimMissing || this.#newReason === undefined)) {
+          // A caller of `take` may never release a job that it has lost.
+          if (claim.groupPath !== null) void claim.release().catch(() => undefined)
+          throw lostClaimError(path, this.#isInDoubt, error)
+        }
+        // An ACL, a quota or the size limit may have rejected only the reason.
+        else if (this.#newReason !== undefined) this.#newReason = undefined
+        else throw error
       }
     }
+  }
+
+  /** Leaves out or shrinks an optional operation that may have caused the error. Returns whether there was one. */
+  #leaveOutCause(error: unknown, failures: number): boolean {
+    const { claim } = this.#job
+    const reply = this.#reply
+    // Apache's servers drop the connection at a request above their limit.
+    const isDropped = isTransientError(error) && failures >= LOSSES_MAX && isLarge(reply)
+    const isTooLarge = isDropped || isQuotaOrMemoryError(error) || isZooKeeperError(error, 'REQUEST_TOO_LARGE')
+    const failedPath = error instanceof TransactionError ? error.path : undefined
+    if (reply !== null && reply.data.length > 0 && isTooLarge && this.#newReason === undefined) this.#reply = emptied(reply)
+    else if (reply !== null && failedPath === reply.path) this.#reply = isTooLarge ? emptied(reply) : null
+    else if (failedPath === claim.groupPath && isZooKeeperError(error, 'NO_NODE')) claim.groupPath = null
+    else if (this.#deletedErrorPaths.some((path) => path === failedPath))
+      this.#errorPaths = this.#errorPaths.filter((path) => path !== failedPath)
+    else return false
+    return true
+  }
+
+  /** A new reason replaces the node at its own path. */
+  get #deletedErrorPaths(): readonly string[] {
+    return this.#errorPaths.filter((path) => path !== this.#newReason?.path)
   }
 
   async #commit(): Promise<void> {
@@ -147,12 +193,12 @@ class JobEnd {
   }
 
   async #commitWith(proof: Proof): Promise<void> {
-    const { path, claim, successor, reasonPath, attached } = this.#job
+    const { claim, successor, attached } = this.#job
     claim.throwIfGone()
     const operations = ownOperationsOf(this.#job, proof)
     if (successor !== null) operations.push(...(await this.#creationsOf(successor)))
-    const staysInQueue = successor !== null && parentPathOf(successor.path) === parentPathOf(path)
-    if (this.#includesReasons && reasonPath !== null && !staysInQueue) operations.push({ type: 'delete', path: reasonPath })
+    for (const path of this.#deletedErrorPaths) operations.push({ type: 'delete', path })
+    if (this.#reply !== null) operations.push(this.#reply)
     if (attached === null) await this.#send(operations, proof)
     else await attached.commit(operations, (all) => this.#send(all, proof))
   }
@@ -176,8 +222,8 @@ class JobEnd {
   }
 
   /** Reads the job's data and ACL from the server: the program may have modified `data`, and the producer's ACL may differ from ours. */
-  async #creationsOf({ path, mode, reason: wanted }: Successor): Promise<TransactionOperation[]> {
-    const reason = this.#includesReasons ? wanted : undefined
+  async #creationsOf({ path, mode }: Successor): Promise<TransactionOperation[]> {
+    const reason = this.#newReason
     const [{ data, isNull }, acl, leftover] = await Promise.all([
       this.#zk.get(this.#job.path),
       this.#copyAcl(this.#job.path, reason === undefined ? [path] : [path, reason.path]),

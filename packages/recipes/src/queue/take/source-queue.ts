@@ -1,6 +1,7 @@
 // What the parts of a worker know about their queue.
 
 import type { Acl } from '@tskeeper/client'
+import type { Codec } from '../../value/codec.ts'
 import type { QueueExtension } from '../queue-extension.ts'
 import type { QueueHome } from '../queue-home.ts'
 import type { QueueLimiter } from '../queue-limits.ts'
@@ -14,6 +15,7 @@ export interface SourceQueue {
   readonly home: QueueHome
   readonly acl: readonly Acl[]
   readonly attemptsMax: number
+  readonly resultCodec: Codec<unknown> | undefined
   readonly extension: QueueExtension
   readonly pause: QueuePause
   readonly limits: QueueLimiter

@@ -24,15 +24,26 @@ import {
 import { isQuotaOrMemoryError } from '../../session/retry.ts'
 import { untilDoneOrSessionMayHaveExpired } from '../../session/session-monitor.ts'
 import { markMaybeApplied } from '../../session/write-outcome-tracker.ts'
-import { type Failure, failureReasonPath } from '../failure-reasons.ts'
+import { DONE, failedReply, replyWriteOf, resultReply } from '../calls/reply.ts'
+import { errorPathsOf, type Failure, failureReasonPath, lastErrorPath } from '../failure-reasons.ts'
 import { AttachedWrites, attachedPutOf, type QueueWithPut } from '../put/attached-writes.ts'
 import { QueuePaths } from '../queue-paths.ts'
+import { AttemptReport, type Outcome } from './attempt-end.ts'
 import type { JobAttempt } from './attempts.ts'
 import type { Claim } from './claim.ts'
 import { type EndingJob, endJob, type SharedAttempt, type Successor, sharedEndOf } from './job-end.ts'
 import type { SourceQueue } from './source-queue.ts'
 
 type EndReason = 'acknowledging' | 'retrying' | 'failing' | 'requeuing'
+
+/** One way to end an attempt. Only a job that ends for good has a `reply`, and only an acknowledgement has no `successor`. */
+interface Ending {
+  readonly outcome: Outcome
+  readonly successor: Successor | null
+  readonly reply: layouts.JobReply | null
+}
+
+const ACKNOWLEDGEMENT: Ending = { outcome: 'done', successor: null, reply: DONE }
 
 /** The delay of a job whose attached writes have found no room. */
 export const FULL_TARGET_MS = 5_000
@@ -105,6 +116,7 @@ export class TakenEntry implements AsyncDisposable {
   readonly #queue: SourceQueue
   readonly #name: layouts.JobName
   readonly #undoAttempt: JobAttempt['undo']
+  readonly #report: AttemptReport
   /** The calls that have tried to end the attempt. Each runs once, and at most one succeeds. */
   readonly #endings = new Map<EndReason, Promise<void>>()
 
@@ -122,6 +134,7 @@ export class TakenEntry implements AsyncDisposable {
         postpone: null,
         excuse: null,
         finish: null,
+        noteError: null,
         attach: null,
         attachPut: null,
         toJSON: null,
@@ -147,6 +160,7 @@ export class TakenEntry implements AsyncDisposable {
     this.#undoAttempt = job.undo
     this.#queue = queue
     this.#claim = claim
+    this.#report = new AttemptReport(queue.home, job.name, job.attempt)
     TakenEntry.#addFields(this)
   }
 
@@ -232,7 +246,7 @@ export class TakenEntry implements AsyncDisposable {
    * has the job.
    */
   acknowledge(options?: WaitOptions): Promise<void> {
-    const acknowledging = this.#end('acknowledging', options, null)
+    const acknowledging = this.#end('acknowledging', options, ACKNOWLEDGEMENT)
     if (this.#attached === null) return acknowledging
     return acknowledging.catch(async (error: unknown) => {
       if (this.#attached?.refusal === 'full' && isQuotaOrMemoryError(error))
@@ -241,9 +255,15 @@ export class TakenEntry implements AsyncDisposable {
     })
   }
 
-  /** @internal `acknowledge` without the checks of a public call. */
-  finish(): Promise<void> {
-    return this.#end('acknowledging', undefined, null)
+  /** @internal `acknowledge` without the checks of a public call, and with what the handler has returned. */
+  finish(result: unknown): Promise<void> {
+    const ending = this.#name.isCall ? { ...ACKNOWLEDGEMENT, reply: resultReply(result, this.#queue.resultCodec) } : ACKNOWLEDGEMENT
+    return this.#end('acknowledging', undefined, ending)
+  }
+
+  /** @internal Records what the handler has thrown, for the report of the attempt's end. */
+  noteError(error: unknown): void {
+    this.#report.noteError(error)
   }
 
   /**
@@ -252,6 +272,7 @@ export class TakenEntry implements AsyncDisposable {
    *
    * With a delay, the job joins the queue anew when it is due: it runs as soon as the next job of its priority is one that was put, or
    * became due, after that time. So jobs that keep failing cannot starve the others. With a `delayMs` of 0, it keeps its old position.
+   * `reason` is kept as the job's `lastError`, if there is room for it.
    *
    * The delay depends on the workers' clocks. kazoo's `LockingQueue` ignores delays and `attemptsMax`.
    */
@@ -259,7 +280,9 @@ export class TakenEntry implements AsyncDisposable {
     const isLast = this.attempt >= this.#queue.attemptsMax
     const { clock } = this.#zk.runtime
     const retryAtMs = options.delayMs > 0 ? clock.nowMs() + options.delayMs : 0
-    await this.#end('retrying', options, isLast ? this.#deadLetter(options.reason) : this.#putBack(this.attempt, retryAtMs))
+    const { reason } = options
+    this.noteError(reason)
+    await this.#end('retrying', options, isLast ? this.#deadLetter(reason) : this.#retried(retryAtMs, reason))
   }
 
   /**
@@ -267,28 +290,30 @@ export class TakenEntry implements AsyncDisposable {
    * text. Rejects as `acknowledge` does.
    */
   fail(options?: WaitOptions & { readonly reason?: unknown }): Promise<void> {
+    this.noteError(options?.reason)
     return this.#end('failing', options, this.#deadLetter(options?.reason))
   }
 
   /**
    * Moves a job of the queue `failed` back to its old position in its own queue, where its attempts start at 1 again. It does so even
-   * if another job has the same deduplication key by now. Rejects as `acknowledge` does.
+   * if another job has the same deduplication key by now. A job of a group goes to that group's end. Rejects as `acknowledge` does.
    */
   async requeue(options?: WaitOptions): Promise<void> {
-    const name = this.failure === null ? null : layouts.requeuedName(this.#name)
-    if (name === null) {
+    const node = this.failure === null ? null : layouts.requeuedNode(this.#name)
+    if (node === null) {
       const message = `${this.path} has not failed: requeue is for the entries of queue.failed, and retry for others`
       throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
     }
     const origin = new QueuePaths(parentPathOf(this.#queue.home.paths.queue))
-    await this.#end('requeuing', options, { path: origin.job(name), mode: 'persistent' })
+    const successor = { path: origin.job(node.name), mode: node.mode }
+    await this.#end('requeuing', options, { outcome: 'retried', successor, reply: null })
   }
 
   /** @internal Like `retry`, but the attempt does not count. */
   postpone(delayMs: number): Promise<void> {
     const { clock } = this.#zk.runtime
     const name = layouts.postponedName(this.#name, this.attempt - 1, clock.nowMs() + delayMs)
-    return this.#end('retrying', undefined, { path: this.#queue.home.paths.job(name), mode: 'persistent' })
+    return this.#end('retrying', undefined, this.#givenBack(name))
   }
 
   /**
@@ -300,7 +325,7 @@ export class TakenEntry implements AsyncDisposable {
     const count = layouts.isDelayed(this.#name) ? 0 : this.#name.retryAtMs
     if (count >= EXCUSES_MAX) return null
     const name = layouts.retryName({ ...this.#name, retryAtMs: count }, this.attempt - 1, 0)
-    return this.#end('retrying', undefined, { path: this.#queue.home.paths.job(name), mode: 'persistent' })
+    return this.#end('retrying', undefined, this.#givenBack(name))
   }
 
   /** @internal Releases a claim that was never delivered to a caller, without counting it as an attempt. */
@@ -311,7 +336,7 @@ export class TakenEntry implements AsyncDisposable {
       // Without the admin permission, the count can be corrected only by renaming the job. Do that only if `attemptsMax` is
       // set, because other programs may rely on a stable path.
       if (!isZooKeeperError(error, 'NO_AUTH') || !Number.isFinite(this.#queue.attemptsMax)) throw error
-      await this.#end('retrying', undefined, this.#putBack(this.attempt - 1, 0))
+      await this.#end('retrying', undefined, this.#givenBack(layouts.retryName(this.#name, this.attempt - 1, 0)))
     } finally {
       await this.release()
     }
@@ -341,12 +366,14 @@ export class TakenEntry implements AsyncDisposable {
   async #release(): Promise<void> {
     // Errors of `acknowledge`, `retry` and `fail` go to their callers. Here they only mean that the job still exists.
     await Promise.allSettled(this.#endings.values())
+    const outcome = this.#claim.isOver ? 'lost' : 'given back'
     await this.#claim.release()
+    this.#report.publish(outcome)
   }
 
   /** Runs `acknowledge`, `retry`, `fail` or `requeue`. A repeated call gets the result of the first. */
-  #end(endReason: EndReason, options: WaitOptions | undefined, successor: Successor | null): Promise<void> {
-    const ended = this.#endings.get(endReason) ?? this.#beginEnd(successor)
+  #end(endReason: EndReason, options: WaitOptions | undefined, ending: Ending): Promise<void> {
+    const ended = this.#endings.get(endReason) ?? this.#report.after(this.#beginEnd(ending), ending.outcome)
     this.#endings.set(endReason, ended)
     if (options === undefined) return ended
     return withCancellation(this.#zk, `${endReason} ${this.path}`, options, (signal) =>
@@ -356,25 +383,25 @@ export class TakenEntry implements AsyncDisposable {
     )
   }
 
-  #beginEnd(successor: Successor | null): Promise<void> {
-    if (this.#endings.size > 0) return this.#endIfOthersFail(successor)
-    const operations = sharedEndOf(this.#endingJob(successor))
-    return operations === null ? this.#endAlone(successor, 'none') : this.#endWithOthers(operations)
+  #beginEnd(ending: Ending): Promise<void> {
+    if (this.#endings.size > 0) return this.#endIfOthersFail(ending)
+    const operations = sharedEndOf(this.#endingJob(ending))
+    return operations === null ? this.#endAlone(ending, 'none') : this.#endWithOthers(ending, operations)
   }
 
-  async #endIfOthersFail(successor: Successor | null): Promise<void> {
+  async #endIfOthersFail(ending: Ending): Promise<void> {
     const outcomes = await Promise.allSettled(this.#endings.values())
     if (outcomes.some(({ status }) => status === 'fulfilled')) {
       const message = `${this.path} is finished already: call only one of acknowledge, retry and fail`
       throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
     }
-    await this.#endAlone(successor, 'none')
+    await this.#endAlone(ending, 'none')
   }
 
   /** Shares a transaction with the other jobs that are done in this turn, and ends alone if that fails. */
-  #endWithOthers(operations: readonly TransactionOperation[]): Promise<void> {
+  #endWithOthers(ending: Ending, operations: readonly TransactionOperation[]): Promise<void> {
     let repeating: Promise<void> | undefined
-    const repeat = (shared: SharedAttempt = 'refused'): Promise<void> => (repeating ??= this.#endAlone(null, shared))
+    const repeat = (shared: SharedAttempt = 'refused'): Promise<void> => (repeating ??= this.#endAlone(ending, shared))
     const transaction = this.#queue.acknowledgements.commit(operations, repeat)
     return this.#claim.endWith(transaction).then(
       () => this.#claim.noteEnded(),
@@ -385,33 +412,48 @@ export class TakenEntry implements AsyncDisposable {
     )
   }
 
-  #endAlone(successor: Successor | null, shared: SharedAttempt): Promise<void> {
-    return endJob(this.#queue, this.#endingJob(successor), shared)
+  #endAlone(ending: Ending, shared: SharedAttempt): Promise<void> {
+    return endJob(this.#queue, this.#endingJob(ending), shared)
   }
 
-  #endingJob(successor: Successor | null): EndingJob {
-    const attached = successor === null ? this.#attached : null
-    return { path: this.path, claim: this.#claim, reasonPath: this.#reasonPath, successor, attached }
-  }
-
-  /** The node with the reason of a failed job. Null if it has none. */
-  get #reasonPath(): string | null {
-    return typeof this.failure?.reason === 'string' ? failureReasonPath(this.#queue.home.paths.queue, this.#name) : null
-  }
-
-  #putBack(attempts: number, atMs: number): Successor {
-    const name = layouts.retryName(this.#name, attempts, atMs)
-    return { path: this.#queue.home.paths.job(name), mode: 'persistent' }
-  }
-
-  #deadLetter(reason: unknown): Successor {
-    const { failed } = this.#queue.home.paths
-    const { firstName } = this.#name
+  #endingJob({ successor, reply }: Ending): EndingJob {
+    const { paths } = this.#queue.home
+    const staysInQueue = successor !== null && parentPathOf(successor.path) === paths.entries
     return {
-      path: failed.job(`${firstName}-${layouts.entryPrefix(0)}`),
-      mode: 'persistent-sequential',
-      ...(reason !== undefined && { reason: { path: `${failed.reasons}/${firstName}`, text: failureReasonText(reason) } }),
+      path: this.path,
+      claim: this.#claim,
+      errorPaths: staysInQueue ? [] : this.#errorPaths,
+      reply: reply && replyWriteOf(paths, this.#name, reply),
+      successor,
+      attached: successor === null ? this.#attached : null,
     }
+  }
+
+  /** The claim of a failed job has shown whether it has a reason. */
+  get #errorPaths(): string[] {
+    const { paths } = this.#queue.home
+    const all = errorPathsOf(paths, this.#name)
+    return this.failure?.reason === null ? all.filter((path) => path !== failureReasonPath(paths.queue, this.#name)) : all
+  }
+
+  #givenBack(name: string): Ending {
+    return { outcome: 'given back', successor: { path: this.#queue.home.paths.job(name), mode: 'persistent' }, reply: null }
+  }
+
+  #retried(atMs: number, reason: unknown): Ending {
+    const path = this.#queue.home.paths.job(layouts.retryName(this.#name, this.attempt, atMs))
+    return { outcome: 'retried', successor: { path, mode: 'persistent', reason: this.#reasonOf(reason) }, reply: null }
+  }
+
+  #deadLetter(given: unknown): Ending {
+    const path = this.#queue.home.paths.failed.job(`${this.#name.firstName}-${layouts.entryPrefix(0)}`)
+    const reason = this.#reasonOf(given)
+    const reply = failedReply(reason?.text ?? 'its worker gave no reason')
+    return { outcome: 'failed', successor: { path, mode: 'persistent-sequential', reason }, reply }
+  }
+
+  #reasonOf(reason: unknown): Successor['reason'] {
+    return reason === undefined ? undefined : { path: lastErrorPath(this.#queue.home.paths, this.#name), text: failureReasonText(reason) }
   }
 }
 

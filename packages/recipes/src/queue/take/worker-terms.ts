@@ -66,6 +66,7 @@ export class WorkerTerms {
       skipped,
       demoted,
       yielding: null,
+      knowsGroups: true,
       ...(isolation?.terms ?? NO_RISKS),
       accepted,
     }
@@ -78,6 +79,11 @@ export class WorkerTerms {
 
   recordClaim({ name }: JobName): void {
     if (this.#passedOver.size === 0 || !this.#passedOver.has(name)) this.#claimCount += 1
+  }
+
+  /** Skips a job for `delayMs`. It keeps its place. */
+  waitFor(name: string, delayMs: number): void {
+    this.#passedOver.set(name, { untilMs: this.#zk.runtime.clock.nowMs() + delayMs, untilClaimCount: 0 })
   }
 
   /** Skips a job for `delayMs`, and then lets as many other jobs go first as the queue has now. */

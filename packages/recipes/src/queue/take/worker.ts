@@ -44,7 +44,7 @@ export interface JobContext extends Pick<TakenEntry, 'id' | 'path' | 'attempt' |
 }
 
 /** Does a job. The job is done if the handler returns before its signal is aborted, and has failed if it throws. */
-export type JobHandler<T> = (job: T, context: JobContext) => unknown
+export type JobHandler<T, Result = unknown> = (job: T, context: JobContext) => Result | PromiseLike<Result>
 
 /** Options of `process`. */
 export interface ProcessOptions {
@@ -362,10 +362,12 @@ export class Worker<T> implements WorkerSlots {
     } catch (error) {
       const message = `the job ${job.path} cannot be decoded, and moves to ${this.#source.path}/failed`
       loggerOf(this.#zk).error(message, logFieldsOf(job.path, error))
+      job.noteError(error)
       return this.#retry(slot, `the job cannot be decoded: ${failureReasonText(error)}`, null)
     }
+    let result: unknown
     try {
-      await runWithTimeLimit(this.#zk, job.claim, this.#options.timeoutMs, (signalOf) =>
+      result = await runWithTimeLimit(this.#zk, job.claim, this.#options.timeoutMs, (signalOf) =>
         this.#handler(decoded, contextOf(job, signalOf)),
       )
     } catch (error) {
@@ -375,7 +377,7 @@ export class Worker<T> implements WorkerSlots {
     // Await nothing before the acknowledgement is sent: the program may be about to close the client.
     if (isFirst && this.#freeSlots === 0 && this.#counts.leaving + this.#counts.finishing === 0)
       this.#listing ??= this.#source.list(signal)
-    const acknowledging = job.finish()
+    const acknowledging = job.finish(result)
     this.#setState(slot, isFirst ? 'leaving' : 'finishing')
     if (isFirst || this.#freeSlots <= 0) this.#onFreeSlot()
     this.#freeIfSessionMayBeOver(slot)
@@ -394,6 +396,7 @@ export class Worker<T> implements WorkerSlots {
   #afterFailure(slot: Slot, error: unknown): Promise<void> {
     const { job } = slot
     const { path, attempt, signal } = job
+    job.noteError(error)
     const report = (next: string): void =>
       loggerOf(this.#zk).error(
         `attempt ${attempt} at a job of ${this.#source.path} failed: ${nodeNameOf(path)} ${next}`,
