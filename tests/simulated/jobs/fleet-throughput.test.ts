@@ -134,7 +134,7 @@ test('a limit that 30 workers never reach leaves them most of their rate', async
     expect.soft((await rateOf('leader', 30, 20, limits)) / free, JSON.stringify(limits)).toBeGreaterThanOrEqual(0.8)
 })
 
-test('on the fallback, 30 workers under a limit take turns, at most of the rate of one worker without it', async () => {
+test('on the fallback, 30 workers under a limit take turns, and keep most of the rate of one worker', async () => {
   expect.soft(await rateOf('fallback', 1, 20)).toBeGreaterThanOrEqual(15)
   // A limit adds round trips to each turn.
   for (const limits of UNREACHED_LIMITS)
@@ -179,6 +179,9 @@ describe('shares on the fallback', () => {
         await sleep(machine, 50)
       }
     })
+    await site.pass(300)
+    // A worker that loses a race moves up in the wait queue, and would reach the job that way. So only one worker stays.
+    for (const { stop } of trial.fleet.workers.slice(1)) stop.abort()
     await site.pass(300)
     trial.put(1, 1)
     await site.pass(20 * ROUND_TRIP_MS)
