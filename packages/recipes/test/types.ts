@@ -95,6 +95,14 @@ export function accepted(): unknown {
   }
   const limits: QueueOptions<Mail> = { attemptsMax: 3 }
   expectTypeOf(new FifoQueue(zk, '/a', { ...limits, codec })).toEqualTypeOf<FifoQueue<Mail>>()
+  const answering = new FifoQueue(zk, '/a', { codec, resultCodec: textCodec })
+  expectTypeOf(answering).toEqualTypeOf<FifoQueue<Mail, string>>()
+  expectTypeOf(answering.call).returns.toEqualTypeOf<Promise<string>>()
+  expectTypeOf(new FifoQueue(zk, '/a', { resultCodec: codec }).call('a')).toEqualTypeOf<Promise<Mail>>()
+  expectTypeOf(new FifoQueue(zk, '/a').call('a')).toEqualTypeOf<Promise<Uint8Array>>()
+  void answering.process(async () => 'text')
+  // @ts-expect-error The handler must return what the result's codec encodes.
+  void answering.process(() => 17)
   class Plain extends FifoQueue {}
   class Mails extends FifoQueue<Mail> {
     constructor() {

@@ -35,7 +35,9 @@ function checkGroups(transactions: readonly Transaction[]): { claimCount: number
     if (type === Op.closeSession) for (const [path, owner] of owners) if (owner === sessionId) owners.delete(path)
     const jobsIn = (directory: string, kind: string): JobName[] =>
       changes.flatMap((change) =>
-        change.kind === kind && parentPath(change.path) === `${QUEUE}/${directory}` ? (parseJobName(baseName(change.path)) ?? []) : [],
+        change.kind === kind && parentPath(change.path) === `${QUEUE}/${directory}`
+          ? (parseJobName(baseName(change.path)) ?? [])
+          : [],
       )
     const created = jobsIn('entries', 'create')
     for (const { group, lastingId } of jobsIn('entries', 'delete')) {
@@ -191,10 +193,14 @@ function plantWrongIndex(): void {
   onTestFinished(patchMethod(JobIndex, 'headOf', () => () => undefined))
 }
 
-test.each(['leader', 'fallback'] as const)('a wrong index breaks the order, but gives no group two claims: %s', { timeout: 120_000 }, async (route) => {
-  plantWrongIndex()
-  await expect(new Trial(1, route).run()).rejects.toThrow(/overtakes/)
-})
+test.each(['leader', 'fallback'] as const)(
+  'a wrong index breaks the order, but gives no group two claims: %s',
+  { timeout: 120_000 },
+  async (route) => {
+    plantWrongIndex()
+    await expect(new Trial(1, route).run()).rejects.toThrow(/overtakes/)
+  },
+)
 
 test("the trial finds a planted bug: a wrong index, and claims without the group's node", { timeout: 120_000 }, async () => {
   plantWrongIndex()

@@ -38,7 +38,22 @@ function chosen(index: JobIndex, terms = {}, known: Partial<KnownQueue> = {}): s
   return namesOf(chooseJobs(queue, { count: ALL }, { ...TERMS, count: 64, nowMs: EPOCH_MS, isRankTime: false, ...terms }).jobs)
 }
 
-const PIECES = ['monkey', 'key', '-key', 'group', 'reply', '=', 'job-', 'entry-', '001-5', '000000000000000-', '%', '/', '.', '😀']
+const PIECES = [
+  'monkey',
+  'key',
+  '-key',
+  'group',
+  'reply',
+  '=',
+  'job-',
+  'entry-',
+  '001-5',
+  '000000000000000-',
+  '%',
+  '/',
+  '.',
+  '😀',
+]
 const texts = fc.array(fc.constantFrom(...PIECES), { minLength: 1, maxLength: 4 }).map((pieces) => pieces.join(''))
 
 test('a name keeps its key, its group and its reply apart, whatever their texts, also after a retry, a failure and a requeue', () => {
@@ -73,7 +88,20 @@ test('a reply is read as it was written, and other data is none', () => {
 })
 
 const actions = fc.record({
-  kind: fc.constantFrom('put', 'put', 'put', 'claim', 'claim', 'finish', 'finish', 'release', 'retry', 'delay', 'cancel', 'rebuild'),
+  kind: fc.constantFrom(
+    'put',
+    'put',
+    'put',
+    'claim',
+    'claim',
+    'finish',
+    'finish',
+    'release',
+    'retry',
+    'delay',
+    'cancel',
+    'rebuild',
+  ),
   group: fc.constantFrom('a', 'a', 'b', 'c', null),
   rank: fc.nat(1),
   pick: fc.nat(50),
@@ -129,7 +157,10 @@ test('only the first job of each group is offered, and counts and pages still ha
       const ofA = jobs.filter((name) => groupOf(parsed(name)) === 'a')
       expect(chosen(index, { isRankTime }).sort()).toEqual(offered().sort())
       expect(ask({ kind: 'count' })).toMatchObject({ waiting: waiting.length, delayed: delayed.length, running: claims.size })
-      expect([page({ state: 'waiting' }).toSorted(), page({ state: 'delayed' }).toSorted()]).toEqual([waiting.sort(), delayed.sort()])
+      expect([page({ state: 'waiting' }).toSorted(), page({ state: 'delayed' }).toSorted()]).toEqual([
+        waiting.sort(),
+        delayed.sort(),
+      ])
       expect(page({ state: 'all', group: groupPrefix('a'), after: ofA[0] ?? null })).toEqual(ofA.slice(1))
       expect(page({ state: 'waiting', group: groupPrefix('a') })).toEqual(ofA.filter((name) => waiting.includes(name)))
       expect(ask({ kind: 'find', by: 'head', texts: [groupPrefix('a')] })).toEqual([ofA.slice(0, 1)])

@@ -1,7 +1,16 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { seededDraws } from '../../../../tests/support/test-seed.ts'
-import { compareInGroup, compareJobs, groupPrefix, type JobName, jobPrefix, keyPrefix, keyPrefixOf, parseJobName } from '../../src/layouts/queue.ts'
+import {
+  compareInGroup,
+  compareJobs,
+  groupPrefix,
+  type JobName,
+  jobPrefix,
+  keyPrefix,
+  keyPrefixOf,
+  parseJobName,
+} from '../../src/layouts/queue.ts'
 import { JobIndex, type JobNode } from '../../src/queues/job-index.ts'
 import { DueSearch } from '../../src/queues/row-list.ts'
 import { dueAtMs, EPOCH_MS, histories, IDS, idOf, joinsWhenDue, KEYS, namesOf, QueueModel, sortedBy } from './queue-model.ts'
@@ -97,7 +106,10 @@ class Owner {
     // The turns of groups depend on the history, and have their own tests.
     const turns = new Map(index.inPlace.from().map(({ name, turn }) => [name, turn]))
     const turnOf = ({ name, group, sequence }: JobName): number => (group === null ? sequence : (turns.get(name) ?? -1))
-    const inPlace = sortedBy(free.filter((job) => isOffered(job) && !joinsWhenDue(job)), turnOf)
+    const inPlace = sortedBy(
+      free.filter((job) => isOffered(job) && !joinsWhenDue(job)),
+      turnOf,
+    )
     const lists = [
       [index.inPlace, sortedBy(inPlace, ({ rank }) => rank), false],
       [index.retries, sortedBy(byRetryTime.filter(isOffered).filter(joinsWhenDue), ({ rank }) => rank), false],
@@ -112,7 +124,10 @@ class Owner {
       all.filter(({ name }) => this.claims.has(name)),
     )
     expectJobs(index.byRetryTime.from(), byRetryTime)
-    expectJobs(index.heldBack.from(), byTime.filter((job) => !isOffered(job)))
+    expectJobs(
+      index.heldBack.from(),
+      byTime.filter((job) => !isOffered(job)),
+    )
     for (const [group, jobs] of groups) if (group !== null) expectJobs(index.withGroup(group), jobs)
     for (const [list, jobs, isRankTime] of lists) {
       expectJobs(list.from(), jobs)

@@ -39,7 +39,12 @@ export function errorPathsOf(paths: QueuePaths, job: layouts.JobName): string[] 
 }
 
 /** Null if the job has not been retried, or its error was not stored or may not be read. */
-export async function readLastError(zk: ZooKeeper, paths: QueuePaths, job: layouts.JobName, signal: AbortSignal): Promise<string | null> {
+export async function readLastError(
+  zk: ZooKeeper,
+  paths: QueuePaths,
+  job: layouts.JobName,
+  signal: AbortSignal,
+): Promise<string | null> {
   const node = job.attempts === 0 ? null : await readNode(zk, lastErrorPath(paths, job), signal).catch(unlessForbidden)
   return node && decodeText(node.data)
 }

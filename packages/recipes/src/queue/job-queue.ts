@@ -180,7 +180,8 @@ export class JobQueue<T = NoCodec, R = unknown> {
 
   async call(call: string, job: unknown, placement: Placement, options: CallOptions | undefined): Promise<Job<R, Uint8Array>> {
     const newJob = this.draftOf(call, job, () => placement, options, true).stamp()
-    const decode = (data: Uint8Array) => (this.#resultCodec === undefined ? data : this.#resultCodec.decode(data)) as Job<R, Uint8Array>
+    const decode = (data: Uint8Array) =>
+      (this.#resultCodec === undefined ? data : this.#resultCodec.decode(data)) as Job<R, Uint8Array>
     using cancellation = cancellationOf(this.zk, `the call of ${this.path}`, options)
     return await this.#calls.call(newJob, decode, cancellation?.signal ?? null)
   }

@@ -63,7 +63,12 @@ const JOBS: Rule = {
 const STATE = rules.rule("'waiting', 'delayed' or 'running'; allFailures lists the failed jobs", (value) =>
   ['waiting', 'delayed', 'running'].includes(value as string),
 )
-const LIST_OPTIONS = checks.endlessOptions<JobListOptions>({ ...GROUP, limit: COUNT_MAX, after: rules.text, signal: checks.signal })
+const LIST_OPTIONS = checks.endlessOptions<JobListOptions>({
+  ...GROUP,
+  limit: COUNT_MAX,
+  after: rules.text,
+  signal: checks.signal,
+})
 const LIMIT = rules.numeric(rules.integer(1, layouts.LIMIT_MAX))
 const RATE = rules.options<NonNullable<QueueLimits['rate']>>(
   { count: rules.required(LIMIT), windowMs: rules.required(rules.numeric(rules.integer(1, layouts.WINDOW_MS_MAX))) },
@@ -137,12 +142,13 @@ export const PUT_WITH_PRIORITY: PutRules = putRules({ priority: rules.required(c
 export const PUT_WITH_DELAY: PutRules = putRules({ delayMs: rules.required(DELAY_MS) })
 export const PUT_AT: Rule = putRules({ dueMs: rules.required(DUE) }).put
 
-/** The methods that all three queues have. */
-type QueueMethods = Record<
-  | 'put' | 'call' | 'cancel' | 'runNow' | 'job' | 'take' | 'poll' | 'size' | 'process' | 'failures' | 'allFailures' | 'jobCounts'
-  | 'jobs' | 'pause' | 'resume' | 'isPaused' | 'setLimits' | 'limits', () => unknown>
+type JobMethod = 'put' | 'call' | 'take' | 'poll' | 'process' | 'cancel' | 'runNow' | 'job' | 'size' | 'failures' | 'jobCounts'
+type SettingMethod = 'pause' | 'resume' | 'isPaused' | 'setLimits' | 'limits'
+type Methods = Record<JobMethod | SettingMethod, { readonly rejects: rules.Signature }> &
+  Record<'jobs' | 'allFailures', { readonly throws: rules.Signature }>
 
-export function methodsOf({ put, call }: PutRules): checks.MethodSignatures<QueueMethods> {
+/** The signatures of the methods that all three queues have. */
+export function methodsOf({ put, call }: PutRules): Methods {
   return {
     put: { rejects: { data: rules.anything, options: put } },
     call: { rejects: { data: rules.anything, options: call } },

@@ -301,9 +301,9 @@ function clientOf<T, R>(queue: Queue<T, R>): ZooKeeper {
  * look again three times per session timeout. Servers also answer counts, pages and lookups, so a client's traffic and memory do not grow
  * with the backlog, which is tested up to a million jobs.
  *
- * With Apache's servers, clients use a fallback with the same guarantees. Workers then claim in turns, about one batch
- * in three round trips however many they are, so raise `concurrency`. Each client lists and watches the backlog, unless it only puts
- * without keys. It warns beyond 200,000 jobs, and rejects if the listing exceeds `maxReplyBytes`.
+ * With Apache's servers, clients use a fallback with the same guarantees. Workers with a `concurrency` of up to 10 then claim side by
+ * side, if the queue has no limits. Others take turns, about one batch in three round trips however many they are. Each client lists and
+ * watches the backlog, unless it only puts without keys. It warns beyond 200,000 jobs, and rejects if the listing exceeds `maxReplyBytes`.
  *
  * **Layout**, below `<path>`:
  *
@@ -330,12 +330,7 @@ function clientOf<T, R>(queue: Queue<T, R>): ZooKeeper {
  */
 export class FifoQueue<T = NoCodec, R = NoCodec> extends Queue<T, R> {
   static {
-    checks.checkMethods(
-      FifoQueue.prototype,
-      'FifoQueue.',
-      methodsOf(PUT),
-      clientOf,
-    )
+    checks.checkMethods(FifoQueue.prototype, 'FifoQueue.', methodsOf(PUT), clientOf)
   }
 
   constructor(zk: ZooKeeper, path: string, ...options: QueueArguments<T, R>) {
@@ -392,12 +387,7 @@ export class FifoQueue<T = NoCodec, R = NoCodec> extends Queue<T, R> {
  */
 export class PriorityQueue<T = NoCodec, R = NoCodec> extends Queue<T, R> {
   static {
-    checks.checkMethods(
-      PriorityQueue.prototype,
-      'PriorityQueue.',
-      methodsOf(PUT_WITH_PRIORITY),
-      clientOf,
-    )
+    checks.checkMethods(PriorityQueue.prototype, 'PriorityQueue.', methodsOf(PUT_WITH_PRIORITY), clientOf)
   }
 
   constructor(zk: ZooKeeper, path: string, ...options: QueueArguments<T, R>) {
@@ -498,7 +488,10 @@ function preparePut<T, R>(
   return { zk: clientOf(queue), job }
 }
 
-function placeByPriority<T, R>(queue: Queue<T, R>, { priority = 0, delayMs = 0 }: PutOptions & { priority?: number } = {}): Placement {
+function placeByPriority<T, R>(
+  queue: Queue<T, R>,
+  { priority = 0, delayMs = 0 }: PutOptions & { priority?: number } = {},
+): Placement {
   return { rank: checkRank(priority, 'priority'), dueMs: delayMs > 0 ? clientOf(queue).runtime.clock.nowMs() + delayMs : 0 }
 }
 

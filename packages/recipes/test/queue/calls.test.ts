@@ -7,8 +7,8 @@ import {
   DelayQueue,
   FifoQueue,
   GiveBackError,
-  jsonCodec,
   type JobHandler,
+  jsonCodec,
   PriorityQueue,
   textCodec,
 } from '../../src/index.ts'
@@ -61,8 +61,14 @@ test('without a result codec, a handler returns text, bytes or nothing, and any 
   await using _ = work<string>(queue, (job) => results[job])
   expect(decodeText(await queue.call('text'))).toBe('ü')
   expect([[...(await queue.call('bytes'))], [...(await queue.call('nothing'))]]).toEqual([[0, 10], []])
-  expect(await errorOf(queue.call('object'))).toMatchObject({ code: 'NO_RESULT', message: expect.stringContaining('resultCodec') })
-  expect(await errorOf(lengthsOf(zk).call('text'))).toMatchObject({ code: 'NO_RESULT', message: expect.stringContaining('decoded') })
+  expect(await errorOf(queue.call('object'))).toMatchObject({
+    code: 'NO_RESULT',
+    message: expect.stringContaining('resultCodec'),
+  })
+  expect(await errorOf(lengthsOf(zk).call('text'))).toMatchObject({
+    code: 'NO_RESULT',
+    message: expect.stringContaining('decoded'),
+  })
   expect(await queue.jobCounts()).toMatchObject({ waiting: 0, running: 0, failed: 0 })
 })
 
@@ -100,7 +106,8 @@ test.each(['waits', 'runs', 'is emptied out'] as const)('a call rejects if its j
   await until(async () => (await other.size()) === 1)
   const [job] = await Array.fromAsync(other.jobs('waiting'))
   if (state === 'runs') await other.take()
-  if (state === 'is emptied out') await other.maintenance.cancelAll({ confirm: async () => undefined, onChanged: () => undefined })
+  if (state === 'is emptied out')
+    await other.maintenance.cancelAll({ confirm: async () => undefined, onChanged: () => undefined })
   else await other.cancel(job?.id ?? null, { running: true })
   expect(await rejection).toMatchObject({ code: 'JOB_CANCELLED', jobId: job?.id })
 })

@@ -137,7 +137,8 @@ export class ServedQueue implements NodeFinder {
       const node = this.find(finder, 'entries', name)
       return claimCountOf({ cversion: nodes.getInt(node, NodeField.CVERSION), aversion: nodes.getInt(node, NodeField.AVERSION) })
     }
-    const isGroupTaken: KnownQueue['isGroupTaken'] = ({ name }) => this.find(finder, 'groups', parseJobName(name)?.group ?? '') !== 0
+    const isGroupTaken: KnownQueue['isGroupTaken'] = ({ name }) =>
+      this.find(finder, 'groups', parseJobName(name)?.group ?? '') !== 0
     return { index: this.index, scanMax: SCAN_MAX, interruptionsOf, isGroupTaken, ...(newer && { newer }) }
   }
 

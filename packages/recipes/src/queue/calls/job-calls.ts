@@ -50,7 +50,9 @@ export class JobCalls {
       throw this.#givenUp(jobId, error)
     }
     try {
-      const ending = await this.#untilEnded(path, reply, signal).catch((error: unknown) => Promise.reject(this.#givenUp(jobId, error)))
+      const ending = await this.#untilEnded(path, reply, signal).catch((error: unknown) =>
+        Promise.reject(this.#givenUp(jobId, error)),
+      )
       return this.#resultOf(jobId, ending, decode)
     } finally {
       this.#delete(reply)
@@ -90,9 +92,12 @@ export class JobCalls {
   #resultOf<Result>(jobId: string, ending: Ending, decode: (data: Uint8Array) => Result): Result {
     const queue = this.#queue.path
     const job = `the job ${jobId} of ${queue}`
-    const missing = (why: string, cause?: unknown): CallError => new CallError('NO_RESULT', `${job} ${why}`, { queue, jobId, cause })
+    const missing = (why: string, cause?: unknown): CallError =>
+      new CallError('NO_RESULT', `${job} ${why}`, { queue, jobId, cause })
     if (ending === 'vanished')
-      throw missing(`has left the queue without a reply: it was deleted, or its worker may not write below ${this.#queue.paths.replies}`)
+      throw missing(
+        `has left the queue without a reply: it was deleted, or its worker may not write below ${this.#queue.paths.replies}`,
+      )
     const reply = layouts.parseReply(ending.data)
     if (reply === null) throw missing('has ended, but its reply was too large, or a quota or the memory was full')
     if (reply.outcome === 'cancelled') throw new CallError('JOB_CANCELLED', `${job} was cancelled`, { queue, jobId })

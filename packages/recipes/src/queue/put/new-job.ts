@@ -52,7 +52,9 @@ export function creationOf(directory: string, { prefix, dueMs, data, acl }: NewJ
 
 /** The operations that create the nodes for the replies of those jobs that are calls. */
 export function replyCreationsOf(jobs: readonly NewJob[]): TransactionOperation[] {
-  return jobs.flatMap(({ reply, acl }) => (reply === null ? [] : { type: 'create', path: reply, data: '', mode: 'ephemeral', acl }))
+  return jobs.flatMap(({ reply, acl }) =>
+    reply === null ? [] : { type: 'create', path: reply, data: '', mode: 'ephemeral', acl },
+  )
 }
 
 /** The deduplication keys of those jobs that have one. */

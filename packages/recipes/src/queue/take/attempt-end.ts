@@ -66,7 +66,14 @@ export class AttemptReport {
     const { zk, paths } = this.#home
     const durationMs = zk.runtime.clock.monotonicMs() - this.#beganMs
     this.#beganMs = null
-    const end: AttemptEnd = { queue: paths.queue, id: jobIdOf(this.#job.name), attempt: this.#attempt, outcome, durationMs, error: this.#error }
+    const end: AttemptEnd = {
+      queue: paths.queue,
+      id: jobIdOf(this.#job.name),
+      attempt: this.#attempt,
+      outcome,
+      durationMs,
+      error: this.#error,
+    }
     zk.runtime.jobEnds?.publish(end)
   }
 }

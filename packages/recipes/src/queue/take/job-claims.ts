@@ -74,7 +74,13 @@ export class JobClaims {
 
   candidateOf(name: layouts.JobName): Candidate {
     const { paths } = this.#queue.home
-    return { name, path: paths.job(name.name), claimPath: paths.claim(name.name), groupPath: paths.groupOf(name), outcome: 'unclaimed' }
+    return {
+      name,
+      path: paths.job(name.name),
+      claimPath: paths.claim(name.name),
+      groupPath: paths.groupOf(name),
+      outcome: 'unclaimed',
+    }
   }
 
   /** Waits until `claiming` has given the candidates their outcomes. Gives the jobs back if the caller cancels. Rejects only with none. */
@@ -204,7 +210,11 @@ export class JobClaims {
   #claimOf({ claimPath, groupPath, name }: Candidate, sessionId: bigint, czxid: bigint, origin: Origin): Claim {
     const zk = this.#zk
     const grantedAtMs = zk.runtime.clock.monotonicMs()
-    return new Claim({ zk, path: claimPath, name: name.name, options: this.#nodeOptions, sessionId, czxid, grantedAtMs }, origin, groupPath)
+    return new Claim(
+      { zk, path: claimPath, name: name.name, options: this.#nodeOptions, sessionId, czxid, grantedAtMs },
+      origin,
+      groupPath,
+    )
   }
 
   /** Gives a claimed candidate its outcome. Returns a promise only if that needs further requests. It never rejects. */

@@ -21,7 +21,13 @@ import { isOpenAcl } from '@tskeeper/protocol'
 import { ensureDirectory, parentPathOf } from '../../nodes/directory.ts'
 import { hasHiddenPasswords, lastingAcl, nearestAcl } from '../../nodes/existing-acl.ts'
 import { GuardedEphemeralWrite } from '../../nodes/guarded-write.ts'
-import { backOffUntilConnected, isQuotaOrMemoryError, isSessionExpiredError, isTransientError, retryInSession } from '../../session/retry.ts'
+import {
+  backOffUntilConnected,
+  isQuotaOrMemoryError,
+  isSessionExpiredError,
+  isTransientError,
+  retryInSession,
+} from '../../session/retry.ts'
 import { WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
 import { emptied, type ReplyWrite } from '../calls/reply.ts'
 import { maybeSweepFailureReasons } from '../failure-reasons.ts'

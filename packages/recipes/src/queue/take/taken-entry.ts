@@ -257,7 +257,9 @@ export class TakenEntry implements AsyncDisposable {
 
   /** @internal `acknowledge` without the checks of a public call, and with what the handler has returned. */
   finish(result: unknown): Promise<void> {
-    const ending = this.#name.isCall ? { ...ACKNOWLEDGEMENT, reply: resultReply(result, this.#queue.resultCodec) } : ACKNOWLEDGEMENT
+    const ending = this.#name.isCall
+      ? { ...ACKNOWLEDGEMENT, reply: resultReply(result, this.#queue.resultCodec) }
+      : ACKNOWLEDGEMENT
     return this.#end('acknowledging', undefined, ending)
   }
 
@@ -453,7 +455,9 @@ export class TakenEntry implements AsyncDisposable {
   }
 
   #reasonOf(reason: unknown): Successor['reason'] {
-    return reason === undefined ? undefined : { path: lastErrorPath(this.#queue.home.paths, this.#name), text: failureReasonText(reason) }
+    return reason === undefined
+      ? undefined
+      : { path: lastErrorPath(this.#queue.home.paths, this.#name), text: failureReasonText(reason) }
   }
 }
 
