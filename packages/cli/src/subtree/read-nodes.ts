@@ -1,4 +1,4 @@
-// Reads the nodes of a subtree with their data, ACLs and TTLs. Most nodes are leaves, and a leaf costs two requests.
+// Reads the nodes of a subtree with their data, ACLs and TTLs. Most nodes are leaves, and a leaf among leaves costs two requests.
 
 import { type AclValue, type OperationOptions, type Stat, ZooKeeper } from '@tskeeper/client'
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
@@ -39,15 +39,17 @@ export function readNodes(
   const { operation, hasAcl } = options
   const listing = { ...operation, withPin: true }
   const describe = describerOf(client, options)
-  // Nodes mostly resemble the one before. A wrong guess costs a request for a leaf, or a round trip for a parent.
-  let expectsChildren = true
-  const read = async (path: string, listsAtOnce: boolean): Promise<ReadNode> => {
+  // Listing a leaf wastes a request, and listing a parent late wastes a round trip. So guess from the other nodes at the same depth.
+  const hasOnlyLeaves = new Map<number, boolean>()
+  const read = async (path: string, isRepeated = false): Promise<ReadNode> => {
+    const depth = path === '/' ? 0 : slashCountOf(path)
+    const listsAtOnce = isRepeated || hasOnlyLeaves.get(depth) !== true
     const [{ data, isNull, stat }, listed, description] = await Promise.all([
       client.get(path, operation),
       listsAtOnce ? client.children(path, listing) : null,
       describe(path),
     ])
-    expectsChildren = stat.numChildren > 0
+    if (hasOnlyLeaves.get(depth) !== false) hasOnlyLeaves.set(depth, stat.numChildren === 0)
     // Read again if the node or its ACL was replaced between the requests, so that the data is never paired with the wrong ACL.
     if (description !== null && (description.stat.czxid !== stat.czxid || description.stat.aversion !== stat.aversion))
       return await read(path, true)
@@ -68,7 +70,13 @@ export function readNodes(
       children: children.filter((each) => !isOmitted(each)),
     }
   }
-  return walkTreeWithFetcher(root, (path) => read(path, expectsChildren))
+  return walkTreeWithFetcher(root, read)
+}
+
+function slashCountOf(path: string): number {
+  let count = 0
+  for (let at = path.indexOf('/'); at >= 0; at = path.indexOf('/', at + 1)) count++
+  return count
 }
 
 /** Returns the function that reads what the options ask for besides data and children. */
