@@ -200,7 +200,7 @@ describe('--empty while no job starts or ends', () => {
     const { zk, queue, run, put } = await start()
     await put(JOBS)
     await zk.create(`${QUEUE}/taken`)
-    const { multi } = ZooKeeper.prototype
+    const multi = Reflect.get(ZooKeeper.prototype, 'multi')
     let count = 0
     let claimed = ''
     vi.spyOn(ZooKeeper.prototype, 'multi').mockImplementation(async function (this: ZooKeeper, operations, options) {

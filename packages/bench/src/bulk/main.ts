@@ -45,7 +45,7 @@ interface Run {
 interface Side {
   readonly label: string
   readonly runs: Run[]
-  measure(): Promise<Run>
+  readonly measure: () => Promise<Run>
 }
 
 async function startSide(stack: AsyncDisposableStack, row: Row, label: string, checkout?: string): Promise<Side> {
