@@ -1,7 +1,7 @@
 // Finds the *verdict* on a lease: did it last until its holder ended it?
 //
-// The lease's signal cannot tell. It aborts on a mere suspicion, and misses a deletion that no watch has reported. But a lock never reuses a
-// node's name, so the outcome of the holder's own delete is evidence, and costs no further request. `judge` has the rules.
+// The lease's signal cannot tell. It aborts on a mere suspicion, and misses a deletion that no watch has reported. But a lock never reuses
+// a node's name, so the outcome of the holder's own delete is evidence, and costs no further request. `judge` has the rules.
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { type DeletionListener, hooksOf } from '@tskeeper/client/internal/recipe-hooks'

@@ -1,7 +1,7 @@
 // The lease of one ephemeral node. Locks, permits, elections and a queue's claims all hold their nodes with it.
 //
-// A lease ends when its holder releases it, when its session may have expired, or when its node is deleted. It watches the node only once it
-// is `UNWATCHED_MS` old, so an earlier deletion shows late, or only in the verdict of its `LeaseAudit`.
+// A lease ends when its holder releases it, when its session may have expired, or when its node is deleted. It watches the node only once
+// it is `UNWATCHED_MS` old, so an earlier deletion shows late, or only in the verdict of its `LeaseAudit`.
 //
 // Three things change independently. The signal is aborted once. The audit is off, collecting or decided. The node is:
 //

@@ -52,7 +52,7 @@ function permitsPerTransaction({ directory, data, acl }: WaitQueueOptions): numb
   return Math.max(1, Math.floor(TRANSACTION_BYTES_MAX / bytes))
 }
 
-/** Returns the permits' paths. Once it has sent a transaction, it learns the outcome despite the signal, so that the caller can clean up. */
+/** Returns the permits' paths. It learns the outcome of a sent transaction despite the signal, so that the caller can clean up. */
 async function commit(
   zk: ZooKeeper,
   options: WaitQueueOptions,
