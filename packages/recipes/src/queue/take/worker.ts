@@ -8,6 +8,7 @@ import { afterDeadline, isZooKeeperError, type TimerHandle, whenAborted, type Zo
 import * as checks from '@tskeeper/client/internal/argument-checks'
 import { inspected } from '@tskeeper/client/internal/callback-errors'
 import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
+import { LinkedList } from '@tskeeper/client/internal/linked-list'
 import { loggerOf, warnOfIncident } from '@tskeeper/client/internal/warning-logger'
 import { RANK_MAX } from '@tskeeper/protocol/layouts'
 import { failureReasonText, type Rule, rules } from '../../argument-rules.ts'
@@ -96,6 +97,8 @@ type JobState = 'running' | 'leaving' | 'finishing' | 'returning' | 'held'
 interface Slot {
   readonly job: TakenEntry
   state: JobState
+  /** Removes the slot from its worker. Null once it is free. */
+  remove: (() => void) | null
   /** Set from the deletion of a running job's claim until the handler is abandoned. */
   abandoning: TimerHandle | null
 }
@@ -164,7 +167,8 @@ export class Worker<T> implements WorkerSlots {
   readonly #options: ProcessOptions
   /** Aborted when the worker stops taking jobs. */
   readonly #stop = new AbortController()
-  readonly #slots = new Set<Slot>()
+  readonly #slots = new LinkedList<Slot>()
+  #slotCount = 0
   /** The number of `#slots` in each state. */
   readonly #counts: Record<JobState, number> = { running: 0, leaving: 0, finishing: 0, returning: 0, held: 0 }
   /** The listing that a finished job has sent ahead of its acknowledgement, for the loop's next claims. */
@@ -202,7 +206,7 @@ export class Worker<T> implements WorkerSlots {
   }
 
   get #freeSlots(): number {
-    return (this.#options.concurrency ?? 1) - this.#slots.size + this.#counts.held
+    return (this.#options.concurrency ?? 1) - this.#slotCount + this.#counts.held
   }
 
   untilFree(signal: AbortSignal): Promise<void> | null {
@@ -214,7 +218,7 @@ export class Worker<T> implements WorkerSlots {
     using shutdown = new Cancellation(this.#zk, `processing ${this.#source.path}`, this.#options)
     using stopping = combineAbortSignals(shutdown.signal, this.#stop.signal)
     const freeLostSlots = (): void => {
-      for (const slot of this.#slots) this.#freeIfSessionMayBeOver(slot)
+      for (const slot of this.#slots.values()) this.#freeIfSessionMayBeOver(slot)
     }
     const stops = [
       this.#zk.on('state', freeLostSlots),
@@ -225,7 +229,7 @@ export class Worker<T> implements WorkerSlots {
       await repeatAcrossSessions(this.#zk, stopping.signal, () => this.#startNext(stopping.signal))
     } finally {
       this.#stop.abort()
-      while (this.#slots.size > 0) await this.#untilJobEnds()
+      while (this.#slotCount > 0) await this.#untilJobEnds()
       for (const stop of stops) stop()
     }
     if (this.#fatal !== null) throw this.#fatal
@@ -262,7 +266,7 @@ export class Worker<T> implements WorkerSlots {
         await pause(this.#zk, 1, null)
         turnMs = clock.monotonicMs()
       }
-      void this.#runInSlot({ job, state: 'running', abandoning: null }, signal)
+      void this.#runInSlot({ job, state: 'running', remove: null, abandoning: null }, signal)
     }
     // Measure the blocking time in a timer, to include handlers that block only after an `await`. Leave out the time after the last
     // handler: on an overloaded machine every timer is late, and smaller batches would add to the load.
@@ -287,7 +291,8 @@ export class Worker<T> implements WorkerSlots {
   /** Never rejects. */
   async #runInSlot(slot: Slot, signal: AbortSignal): Promise<void> {
     const { job } = slot
-    this.#slots.add(slot)
+    slot.remove = this.#slots.add(slot)
+    this.#slotCount += 1
     this.#counts.running += 1
     job.claim.onDeletedByOthers = () => this.#abandonSoon(slot)
     const work = signal.aborted || job.claim.isOver ? this.#return(slot, this.#source.giveBack(job)) : this.#work(slot, signal)
@@ -295,14 +300,14 @@ export class Worker<T> implements WorkerSlots {
     try {
       await work
     } catch (error) {
-      if (this.#slots.has(slot)) this.#stopAfter(error)
+      if (slot.remove !== null) this.#stopAfter(error)
     }
     this.#free(slot)
   }
 
   /** Somebody has given up on this attempt, usually with `cancel`. So a handler that hangs must not keep its slot. */
   #abandonSoon(slot: Slot): void {
-    if (slot.state !== 'running' || !this.#slots.has(slot)) return
+    if (slot.state !== 'running' || slot.remove === null) return
     slot.abandoning = afterDeadline(this.#zk.runtime, GRACE_MS, () => {
       if (slot.state !== 'running') return
       const message = `the job ${slot.job.path} was cancelled or released by another client: its handler has ignored its signal, and is abandoned`
@@ -312,7 +317,7 @@ export class Worker<T> implements WorkerSlots {
   }
 
   #setState(slot: Slot, state: JobState): void {
-    if (!this.#slots.has(slot)) return
+    if (slot.remove === null) return
     this.#leaveState(slot)
     this.#counts[state] += 1
     slot.state = state
@@ -323,7 +328,10 @@ export class Worker<T> implements WorkerSlots {
   }
 
   #free(slot: Slot): void {
-    if (!this.#slots.delete(slot)) return
+    if (slot.remove === null) return
+    slot.remove()
+    slot.remove = null
+    this.#slotCount -= 1
     slot.abandoning?.cancel()
     this.#leaveState(slot)
     this.isolation?.end(slot.job, slot.state === 'finishing')
