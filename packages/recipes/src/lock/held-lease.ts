@@ -81,9 +81,8 @@ export class HeldLease implements Lease {
     return this.#look().lockLeases ?? []
   }
 
-  release(...options: [options?: CleanupOptions]): Promise<void> {
-    return this.#inner.release(...options)
-  }
+  /** A field, so that `{ ...lease }` has it. */
+  readonly release = (...options: [options?: CleanupOptions]): Promise<void> => this.#inner.release(...options)
 
   toJSON(key?: string): object {
     return this.#look().toJSON(key)

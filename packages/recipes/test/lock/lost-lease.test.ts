@@ -503,7 +503,7 @@ test('a copy of each kind of lease has its signal, path and token, and stops a w
     expect(copy.path).toBe(lease.path)
     if (copy.leases?.length !== 2) expect(copy.fencingToken).toBe(lease.fencingToken)
     await zk.set('/app', 'held', { ...copy, version: 0 })
-    await lease.release()
+    await ('acknowledge' in lease ? lease : copy).release()
     await expect(zk.set('/app', 'late', { ...copy, version: 1 })).rejects.toMatchObject({ code: 'ABORTED' })
   }
 })

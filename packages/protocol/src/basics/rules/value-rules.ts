@@ -319,7 +319,18 @@ function isLease(value: Fields): boolean {
 }
 
 /** The fields of all kinds of lease and context, except `signal`, `id` and `data`. */
-const LEASE_KEYS = ['fencingToken', 'path', 'leases', 'time', 'attempt', 'firstDueMs', 'attach', 'attachPut', 'failure']
+const LEASE_KEYS = [
+  'fencingToken',
+  'path',
+  'leases',
+  'release',
+  'time',
+  'attempt',
+  'firstDueMs',
+  'attach',
+  'attachPut',
+  'failure',
+]
 
 function optionsOfLease(lease: Fields): Fields {
   if (!isPlainObject(lease)) return { signal: lease['signal'] }
