@@ -97,6 +97,15 @@ test('a mail that is sent again after an expired session is archived once', asyn
   expect(archived).toEqual(['one from operator'])
 })
 
+test('a mail that fails holds back the later mails of its recipient', async () => {
+  const { start, order } = await startSite()
+  const send = vi.fn<Work['send']>().mockRejectedValueOnce(new Error('the provider is down'))
+  start(8001, { send })
+  order('one')
+  order('two')
+  await eventually(() => send.mock.calls.map(([{ id }]) => id)).toEqual(['one', 'one', 'two'])
+})
+
 test('a failure of the archive does not send the mail again', async () => {
   const { start, order, sent } = await startSite()
   const archive = vi.fn<Work['archive']>().mockRejectedValueOnce(new Error('the archive is down'))

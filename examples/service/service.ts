@@ -135,7 +135,8 @@ export class Service {
     const lead = async (term: AbortSignal): Promise<void> => {
       while (!term.aborted) {
         try {
-          for (const mail of await plan(term)) await mails.put(mail, { deduplicationKey: mail.id, signal: term })
+          // The group makes each recipient get the mails in their order, even if one of them has to be retried.
+          for (const mail of await plan(term)) await mails.put(mail, { group: mail.to, deduplicationKey: mail.id, signal: term })
         } catch (error) {
           // An error that escaped would end this leader, and probably each successor.
           if (!term.aborted) logger.error('planning failed', { error })

@@ -1,7 +1,7 @@
 // Users with passwords, and nodes on which one of them has only some permissions.
 
 import { createHash } from 'node:crypto'
-import { CREATOR_ALL_ACL, connect, Perm, silentLogger, type ZooKeeper } from '@tskeeper/client'
+import { type Acl, CREATOR_ALL_ACL, connect, Perm, silentLogger, type ZooKeeper } from '@tskeeper/client'
 
 const PERMISSIONS: Readonly<Record<string, number>> = { c: Perm.create, d: Perm.delete, r: Perm.read, w: Perm.write }
 
@@ -9,9 +9,14 @@ export function logIn(server: { readonly connectString: string }, user: string):
   return connect(server.connectString, { auth: [{ scheme: 'digest', auth: `${user}:secret` }], logger: silentLogger })
 }
 
-/** Creates a node that gives `owner` all permissions, and `user` those of `letters`, such as `cdr`. */
-export async function createForRole(owner: ZooKeeper, path: string, user: string, letters: string): Promise<void> {
+/** The entry of an ACL that gives `user` the permissions of `letters`, such as `cdr`. */
+export function entryForRole(user: string, letters: string): Acl {
   const perms = letters.split('').reduce((all, letter) => all | (PERMISSIONS[letter] ?? 0), 0)
   const id = `${user}:${createHash('sha1').update(`${user}:secret`).digest('base64')}`
-  await owner.create(path, '', { acl: [...CREATOR_ALL_ACL, { perms, scheme: 'digest', id }] })
+  return { perms, scheme: 'digest', id }
+}
+
+/** Creates a node that gives `owner` all permissions, and `user` those of `letters`. */
+export async function createForRole(owner: ZooKeeper, path: string, user: string, letters: string): Promise<void> {
+  await owner.create(path, '', { acl: [...CREATOR_ALL_ACL, entryForRole(user, letters)] })
 }

@@ -49,6 +49,9 @@ declare function apply(limits: { perSecond: number } | undefined): void
 declare function call(address: string | null, port: number | null): Promise<void>
 declare function callApi(body: Uint8Array, options: { readonly signal: AbortSignal }): Promise<Response>
 declare function convert(file: string): Promise<string>
+declare function fulfil(order: string): Promise<void>
+declare function printLabel(parcel: string): Promise<string>
+declare function ship(labels: readonly string[]): Promise<void>
 declare function computeStep(): Promise<void>
 declare function consume(shard: string, options: { readonly signal: AbortSignal }): Promise<void>
 declare function draw(workers: object): void
@@ -192,33 +195,14 @@ test.concurrent.for(Object.entries(FIRST_PROGRAMS))(
 
 /** Examples that need a KDC or a package that the repository lacks, and test files, which the release suite runs. */
 const ONLY_COMPILED = /from '(?:@tskeeper\/kerberos|croner|vitest)'/
+/** Examples that need a client or another worker, and have tests of their own below. */
+const RUN_SEPARATELY = /printLabel|shipments|statusOf|prom-client/
 
 test.for<[string, unknown[]]>([
   ['client.md', ['hello', '{"workers":6}']],
   ['recipes.md', ['job', 'shard', 'shard', 'shard', '8', 'call 10.0.0.7:8080']],
   ['locks.md', ['report', 'the lock was free']],
-  [
-    'queues.md',
-    [
-      'convert report.pdf',
-      '1',
-      'waiting',
-      'sales true',
-      [
-        'queue_jobs{queue="/rebuilds",state="waiting"} 0',
-        'queue_jobs{queue="/rebuilds",state="running"} 0',
-        'queue_jobs{queue="/rebuilds",state="delayed"} 1',
-        'queue_jobs{queue="/rebuilds",state="failed"} 0',
-        'queue_oldest_waiting_seconds{queue="/rebuilds"} 0',
-        'queue_oldest_age_seconds{queue="/rebuilds"} 0',
-        'queue_paused{queue="/rebuilds"} 0',
-      ].join('\n'),
-      '100',
-      'true',
-      'api',
-      'step',
-    ],
-  ],
+  ['queues.md', ['place order 17', 'convert report.pdf', '1', 'waiting', 'sales true', '100', 'true', 'api', 'step']],
   ['testing.md', ['paid']],
 ])('the examples of %s run in their order', { timeout: 60_000 }, async ([page, expected]) => {
   await using server = await startServer()
@@ -240,6 +224,7 @@ test.for<[string, unknown[]]>([
       did(`convert ${file}`)
       return file
     },
+    fulfil: did,
     callApi: () => {
       did('api')
       return new Response()
@@ -255,13 +240,77 @@ test.for<[string, unknown[]]>([
   await zk.create('/converted', '')
   const lines: string[] = []
   const blocks = modulesOf(`docs/using/${page}`).slice(page in FIRST_PROGRAMS ? 1 : 0)
-  for (const code of blocks.filter((each) => !ONLY_COMPILED.test(each))) {
+  for (const code of blocks.filter((each) => !ONLY_COMPILED.test(each) && !RUN_SEPARATELY.test(each))) {
     stop = new AbortController()
     vi.stubGlobal('shutdown', stop.signal)
     lines.push(...(await printedBy(code, server.connectString, () => code.includes('for await') && stop.abort())))
   }
   expect(lines).toEqual(expected)
   if (page === 'queues.md') expect(await new recipes.FifoQueue(zk, '/scans').size()).toBe(1)
+})
+
+/** Starts the block of the queue's guide that has this word. Resolves with the function `name`, which it defines before it starts to work. */
+async function startExample(word: string, names: object, name = 'Object'): Promise<(...values: unknown[]) => Promise<never>> {
+  const stop = new AbortController()
+  const { promise: defined, resolve } = Promise.withResolvers<never>()
+  for (const [key, value] of Object.entries({ ...recipes, ...names, shutdown: stop.signal, [`give_${word}`]: resolve }))
+    vi.stubGlobal(key, value)
+  const code = modulesOf('docs/using/queues.md').find((each) => each.includes(word)) ?? ''
+  const running = printedBy(`give_${word}(${name})\n${code}`, '')
+  onTestFinished(async () => {
+    stop.abort()
+    await running
+    vi.unstubAllGlobals()
+  })
+  return await defined
+}
+
+/** A client that outlasts the examples of a test. */
+async function exampleClient(): Promise<client.ZooKeeper> {
+  const server = await startServer({ properties: { extendedTypesEnabled: true } })
+  onTestFinished(() => server[Symbol.asyncDispose]())
+  const zk = await client.connect(server.connectString, { logger: client.silentLogger })
+  onTestFinished(() => zk.close())
+  return zk
+}
+
+test("the guide's HTTP handler answers with a result or a failure, and its shipment collects its labels", async () => {
+  const zk = await exampleClient()
+  const labels = new recipes.FifoQueue(zk, '/labels')
+  const printLabel = async (parcel: string): Promise<string> => `label for ${parcel}`
+  const ship = vi.fn()
+  await labels.pause()
+  const serveLabel = await startExample('printLabel', { zk, printLabel }, 'serveLabel')
+  await startExample('shipments', { zk, ship })
+  const cancelled: Promise<Response> = serveLabel('a')
+  await until(async () => (await labels.size()) === 1)
+  for await (const { id } of labels.jobs('waiting')) await labels.cancel(id)
+  expect((await cancelled).status).toBe(502)
+  await labels.resume()
+  expect(await Object(await serveLabel('b')).text()).toBe('label for b')
+  await new recipes.FifoQueue(zk, '/shipments').put('["c","d"]')
+  await until(() => ship.mock.calls.length > 0)
+  expect(ship.mock.calls).toEqual([[['label for c', 'label for d']]])
+})
+
+test("the guide's stored result can be polled, and its metrics count that job", async () => {
+  const zk = await exampleClient()
+  const serveMetrics = await startExample('Histogram', { zk }, 'serveMetrics')
+  const { promise: converted, resolve } = Promise.withResolvers<string>()
+  const convert = vi.fn(() => converted)
+  const statusOf = await startExample('statusOf', { zk, convert }, 'statusOf')
+  const id = recipes.jobIdOf(await new recipes.FifoQueue(zk, '/exports').put('file'))
+  await until(() => convert.mock.calls.length > 0)
+  expect([await statusOf(id), await statusOf(crypto.randomUUID())]).toEqual(['running', 'unknown'])
+  resolve('result')
+  await until(async () => (await statusOf(id)) === 'result')
+
+  await new recipes.FifoQueue(zk, '/mails').put('mail')
+  const response = { setHeader: vi.fn(), end: vi.fn() }
+  await serveMetrics(response)
+  expect(response.setHeader).toHaveBeenCalledWith('Content-Type', expect.stringMatching(/^text\/plain; version=/))
+  const lines = ['queue_attempt_seconds_count{queue="/exports",outcome="done"} 1', 'queue_jobs{queue="/mails",state="waiting"} 1']
+  expect(response.end.mock.calls[0]?.[0].split('\n')).toEqual(expect.arrayContaining(lines))
 })
 
 test("the README's pipeline passes a job through both stages", async () => {

@@ -134,6 +134,14 @@ testSection('BullMQ', async (run, zk) => {
   expect(await run('cancelJob', { queue: next, id: running.id })).toBe(true)
   await until(() => running.signal.aborted)
 
+  for (const data of ['first', 'second']) await run('group: {', { queue: next, data, group: 'ann' })
+  expect([(await next.poll())?.attempt, await next.poll()]).toEqual([1, null])
+  const answering = new recipes.FifoQueue(zk, '/answers', { resultCodec: recipes.textCodec })
+  const results: unknown[] = []
+  void run('waitUntilFinished', { queue: answering, data: 'question' }).then((result) => results.push(result))
+  await workUntil('new Worker', { queue: answering, concurrency: 1, handler: () => 'answer' }, () => results.length > 0)
+  expect(results).toEqual(['answer'])
+
   for (const priority of [2, 1]) await run('priority', { path: '/urgent/jobs', data: `priority ${priority}`, priority })
   const entry = await new recipes.PriorityQueue(zk, '/urgent/jobs').take()
   expect(Buffer.from(entry.data).toString()).toBe('priority 1')

@@ -45,7 +45,7 @@ test.runIf(process.platform === 'linux')(
     const documented = (name: string): boolean => page.includes(`| \`${name}\` |`)
     // A program exports those of queues, with the manual's code.
     const guide = readFileSync(new URL('../../../docs/using/queues.md', import.meta.url), 'utf8')
-    for (const [, name = ''] of guide.matchAll(/`(queue_\w+)\{/g)) known.add(name)
+    for (const [, name = ''] of guide.matchAll(/name: '(queue_\w+)'/g)) known.add(name)
     const expressions = [
       ...readAlerts().map(({ expr }) => expr),
       ...readPanels().flatMap(({ targets }) => targets.map(({ expr }) => expr)),

@@ -5,7 +5,7 @@ import type { ZooKeeper } from '@tskeeper/client'
 import { FifoQueue } from '@tskeeper/recipes'
 import { startServer } from '@tskeeper/testing'
 import { expect, test } from 'vitest'
-import { createForRole, logIn } from '../../support/roles.ts'
+import { createForRole, entryForRole, logIn } from '../../support/roles.ts'
 
 const PAGE = readFileSync(new URL('../../../docs/operating/security.md', import.meta.url), 'utf8')
 const ROWS = [...PAGE.matchAll(/^\| (.+) \| `([cdrw]+)` \|$/gm)].map(([, task = '', letters = '']) => [task, letters] as const)
@@ -16,15 +16,18 @@ const HOUR_MS = 3_600_000
 type Task = (role: FifoQueue, owner: FifoQueue, zk: ZooKeeper) => Promise<void>
 
 const takeAndFinish: Task = async (role, owner) => {
-  await owner.put('job')
-  await (await role.take()).retry({ delayMs: 0 })
-  await (await role.take()).acknowledge()
+  for (const options of [{}, { group: 'ann' }]) {
+    await owner.put('job', options)
+    await (await role.take()).retry({ delayMs: 0, reason: 'no luck' })
+    expect(await Array.fromAsync(owner.jobs('waiting'))).toMatchObject([{ lastError: 'no luck' }])
+    await (await role.take()).acknowledge()
+  }
   expect(await owner.size()).toBe(0)
 }
 
 const TASKS: Readonly<Record<string, Task>> = {
-  async 'put jobs, also with `attachPut`'(role, owner, zk) {
-    await role.put('job')
+  async 'put jobs, also with `attachPut` or a group'(role, owner, zk) {
+    await role.put('job', { group: 'ann' })
     const source = new FifoQueue(zk, `${role.path}-source`)
     await source.put('first stage')
     const entry = await source.take()
@@ -80,4 +83,25 @@ test.each(ROWS)('to %s, a role needs exactly %s', async (task, letters) => {
   await runWith(letters)
   for (const letter of letters)
     await expect(runWith(letters.replace(letter, '')), `without ${letter}`).rejects.toMatchObject({ code: 'NO_AUTH' })
+})
+
+test("the page's two commands let a producer call and a worker answer, and keep other clients out", async () => {
+  await using server = await startServer({ properties: { 'acl.inherit': '/' } })
+  await using web = await logIn(server, 'web')
+  await using worker = await logIn(server, 'worker')
+  await using other = await logIn(server, 'other')
+  const createAsOnPage = async (path: string): Promise<void> => {
+    const line = PAGE.split('\n').find((each) => each.startsWith(`tskeeper shell create ${path} `)) ?? ''
+    const acl = [...line.matchAll(/digest (\w+)\):(\w+)/g)].map(([, user = '', letters = '']) => entryForRole(user, letters))
+    await web.create(path, '', { acl })
+  }
+  await createAsOnPage('/mails')
+  await expect(new FifoQueue(web, '/mails').call('job')).rejects.toMatchObject({ code: 'NO_AUTH' })
+  await createAsOnPage('/mails/replies')
+  const calling = new FifoQueue(web, '/mails').call('job', { group: 'ann' })
+  const entry = await new FifoQueue(worker, '/mails').take()
+  for (const path of ['/mails/groups', '/mails/groups/group=ann=', `/mails/replies/${entry.id}`])
+    await expect(other.get(path)).rejects.toMatchObject({ code: 'NO_AUTH' })
+  await entry.acknowledge()
+  expect(await calling).toHaveLength(0)
 })

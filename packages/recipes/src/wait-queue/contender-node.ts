@@ -63,8 +63,6 @@ export interface ContenderNode {
   readonly grantedAtMs?: number
   /** The child list that `joinWaitQueue` got with the create, until `findBlockingNode` uses it. Empty after a failure. */
   listing?: readonly string[] | null
-  /** Until it resolves, another watch covers the node's deletion, and its lease needs none of its own. */
-  changed?: Promise<void> | null
   /** Called with each listing of the wait queue that has this node. */
   onListed?: (names: readonly string[]) => void
   /** For `forgetContender`. */

@@ -17,7 +17,7 @@ import { leaderTest, test } from '../support/queue-routes.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
 const QUIET = { logger: silentLogger }
-const CODECS = { codec: textCodec, resultCodec: jsonCodec<number>() }
+const CODECS = { codec: textCodec, resultCodec: jsonCodec((value) => value as number) }
 
 const lengthsOf = (zk: ZooKeeper, options = {}) => new FifoQueue(zk, '/app/lengths', { ...CODECS, ...options })
 const childrenOf = (zk: ZooKeeper, name: string): Promise<string[]> => zk.children(`/app/lengths/${name}`).catch(() => [])

@@ -53,7 +53,7 @@ export class JobWriter implements Target {
     this.extension = new QueueExtension(home)
     this.keys = new JobKeys(home, this.extension)
     this.receipt = new ReceiptKeeper(zk, this.receipts)
-    this.replyRights = new ReplyRights(zk, home.paths)
+    this.replyRights = new ReplyRights(home)
   }
 
   /** Returns the client's writer for a queue. All queue objects for the path share it, so there is only one receipt. */
