@@ -97,7 +97,7 @@ export function accepted(): unknown {
   expectTypeOf(new FifoQueue(zk, '/a', { ...limits, codec })).toEqualTypeOf<FifoQueue<Mail>>()
   const answering = new FifoQueue(zk, '/a', { codec, resultCodec: textCodec })
   expectTypeOf(answering).toEqualTypeOf<FifoQueue<Mail, string>>()
-  expectTypeOf(answering.call).returns.toEqualTypeOf<Promise<string>>()
+  expectTypeOf(answering.call({} as Mail)).toEqualTypeOf<Promise<string>>()
   expectTypeOf(new FifoQueue(zk, '/a', { resultCodec: codec }).call('a')).toEqualTypeOf<Promise<Mail>>()
   expectTypeOf(new FifoQueue(zk, '/a').call('a')).toEqualTypeOf<Promise<Uint8Array>>()
   void answering.process(async () => 'text')

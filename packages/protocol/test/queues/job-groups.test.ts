@@ -56,7 +56,7 @@ const PIECES = [
 ]
 const texts = fc.array(fc.constantFrom(...PIECES), { minLength: 1, maxLength: 4 }).map((pieces) => pieces.join(''))
 
-test('a name keeps its key, its group and its reply apart, whatever their texts, also after a retry, a failure and a requeue', () => {
+test('a name keeps its key, its group and its reply apart, whatever their texts, also after a retry, a failure and a requeue', async () => {
   const property = fc.property(fc.option(texts), fc.option(texts), fc.boolean(), (key, group, isWanted) => {
     const isCall = isWanted && key === null
     const first = nameOf(7, group, { rank: 3, key, isCall })
@@ -73,7 +73,7 @@ test('a name keeps its key, its group and its reply apart, whatever their texts,
     const requeued = mode === 'persistent' ? name : `${name}0000000050`
     expect([...partsOf(requeued), parsed(requeued).sequence]).toEqual([...expected, group === null ? 7 : 50])
   })
-  fc.assert(property, { numRuns: 2_000 })
+  await fc.assert(property, { numRuns: 2_000 })
 })
 
 test.each(['job-000000000000000-0000000001', 'a=job-000000000000000-0000000001', 'group=a=job-001-0000000001'])(
@@ -107,7 +107,7 @@ const actions = fc.record({
   pick: fc.nat(50),
 })
 
-test('only the first job of each group is offered, and counts and pages still have all jobs', () => {
+test('only the first job of each group is offered, and counts and pages still have all jobs', async () => {
   const property = fc.property(fc.array(actions, { maxLength: 80, size: 'max' }), fc.boolean(), (history, isRankTime) => {
     let listing = new JobListing()
     /** In the order of their puts. */
@@ -166,7 +166,7 @@ test('only the first job of each group is offered, and counts and pages still ha
       expect(ask({ kind: 'find', by: 'head', texts: [groupPrefix('a')] })).toEqual([ofA.slice(0, 1)])
     }
   })
-  fc.assert(property, { numRuns: 150 })
+  await fc.assert(property, { numRuns: 150 })
 })
 
 /** Finishes the first job, `count` times, and returns the groups of those jobs. */

@@ -144,7 +144,7 @@ export class JobQueue<T = NoCodec, R = unknown> {
       home: this.home,
       acl: this.#acl,
       attemptsMax: this.#attemptsMax,
-      resultCodec: this.#resultCodec as Codec<unknown> | undefined,
+      resultCodec: this.#resultCodec,
       extension: this.extension,
       pause: this.pause,
       limits: this.limits,
