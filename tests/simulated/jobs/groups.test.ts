@@ -7,15 +7,15 @@ import { baseName, parentPath } from '@tskeeper/protocol'
 import { type JobName, parseJobName } from '@tskeeper/protocol/layouts'
 import { JobIndex } from '@tskeeper/protocol/queues'
 import { Op } from '@tskeeper/protocol/server'
-import { CallError, FifoQueue, GiveBackError, textCodec } from '@tskeeper/recipes'
+import { CallError, FifoQueue, GiveBackError, type JobContext, type TakenEntry, textCodec } from '@tskeeper/recipes'
 import { expect, onTestFinished, test } from 'vitest'
-import { Claim } from '../../../packages/recipes/src/queue/take/claim.ts'
+import { GroupNode } from '../../../packages/recipes/src/queue/take/group-node.ts'
 import { QueueRewriter } from '../../../packages/server/src/queues/queue-rewriter.ts'
 import type { Transaction } from '../../../packages/simulator/src/invariants/transaction.ts'
 import { patchMethod } from '../../../packages/simulator/src/probe/patch-method.ts'
 import type { Machine } from '../../../packages/simulator/src/world/machine.ts'
 import { CommittedLog } from './committed-log.ts'
-import { ALL_ROUTES, JobCluster, type Route, SESSION_MS } from './job-cluster.ts'
+import { ALL_ROUTES, JobCluster, ROUTES, type Route, SESSION_MS } from './job-cluster.ts'
 
 const FIRST_SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
 const SEEDS = Array.from({ length: Number(process.env['TSKEEPER_JOB_RUNS'] ?? 1) }, (_, index) => FIRST_SEED + index)
@@ -188,6 +188,53 @@ test.each(ALL_ROUTES.flatMap((route) => SEEDS.map((seed) => [route, seed] as con
   (route, seed) => new Trial(seed, route).run(),
 )
 
+/** A cluster with the jobs `a1` and `a2` of one group, whose producer then runs `program`. */
+async function withGroup(
+  route: Route,
+  sessionMs: number,
+  program: (queue: FifoQueue<string, string>) => Promise<unknown>,
+): Promise<JobCluster> {
+  const site = new JobCluster(1, { route, sessionMs })
+  site.boot(site.addMachine(), async (zk) => {
+    const queue = queueOf(zk)
+    for (const job of ['a1', 'a2']) await queue.put(job, { group: 'a' })
+    await program(queue)
+  })
+  await site.pass(4_000)
+  return site
+}
+
+test.each(ROUTES)(
+  'cancel frees the group of a hung handler, also after an outage that its session has survived: %s',
+  async (route) => {
+    const started: JobContext[] = []
+    const hang = (_: string, context: JobContext): Promise<string> => new Promise(() => started.push(context))
+    const site = await withGroup(route, 4_000, (queue) => queue.process(hang, { concurrency: 2 }))
+    for (const node of site.nodes) node.killProcess()
+    await site.pass(4_200)
+    for (const node of site.nodes) node.start()
+    await site.pass(5_000)
+    expect(started.map(({ signal }) => signal.aborted)).toEqual([true])
+    site.boot(site.addMachine(), (zk) => queueOf(zk).cancel(started[0]?.id ?? null, { running: true }))
+    await site.pass(3_000)
+    expect(started.map(({ attempt }) => attempt)).toEqual([1, 1])
+  },
+)
+
+test("a waiter of the fallback passes a frozen one when a group's next job becomes free", async () => {
+  const taken: TakenEntry[] = []
+  const site = await withGroup('fallback', 30_000, async (queue) => taken.push(await queue.take()))
+  const frozen = site.addMachine()
+  for (const machine of [frozen, site.addMachine()]) {
+    site.boot(machine, async (zk) => taken.push(await queueOf(zk).take()))
+    await site.pass(2_000)
+  }
+  frozen.pause()
+  void taken[0]?.acknowledge()
+  await site.pass(1_500)
+  expect(taken.map(({ data }) => textCodec.decode(data))).toEqual(['a1', 'a2'])
+})
+
 /** Every index offers each job as if it were the first of its group. */
 function plantWrongIndex(): void {
   onTestFinished(patchMethod(JobIndex, 'headOf', () => () => undefined))
@@ -215,6 +262,6 @@ test("the trial finds a planted bug: a wrong index, and claims without the group
 })
 
 test('the trial finds a planted bug: a worker that has lost its claim keeps its group', { timeout: 120_000 }, async () => {
-  onTestFinished(patchMethod(Claim, 'leaveGroup', () => async () => undefined))
+  onTestFinished(patchMethod(GroupNode, 'leave', () => async () => undefined))
   await expect(new Trial(1, 'leader').run()).rejects.toThrow(/stuck/)
 })

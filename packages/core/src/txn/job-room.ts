@@ -9,7 +9,7 @@
 //   an empty container of a job's end                          exempt nodes
 //   an empty container of `WORKER_DIRECTORIES`                 exempt nodes, or the memory's reserve
 //   an empty claim in a queue without one, and its attempt     exempt nodes; the claim also the memory's reserve
-//   an empty node of a group, in a queue without one           exempt nodes, or the memory's reserve
+//   an empty node of a group, in a queue with one claim        exempt nodes, or the memory's reserve
 //
 // A job's end is a multi whose first two deletes are those of <queue>/taken/<job> and <queue>/entries/<job>.
 //
@@ -150,17 +150,17 @@ export class JobRoom {
     return true
   }
 
-  /** Whether this is the first claim or the first group's node in its queue, or a directory that a worker needs. */
+  /** Whether this is the first claim in its queue, the node of that claim's group, or a directory that a worker needs. */
   isNeededToDrain(kind: WriteKind, path: string): boolean {
     if (kind === 'container') return this.isNeededByWorker(path)
-    return this.jobOfFirstClaim(path) !== null || (kind === 'ephemeral' && this.isFirstGroup(path))
+    return this.jobOfFirstClaim(path) !== null || (kind === 'ephemeral' && this.isGroupOfFirstClaim(path))
   }
 
   private takeExemptNode(request: Uint8Array, { kind, path, addedBytes, excess }: RefusedWrite): boolean {
     if (kind === 'set' || addedBytes > 0) return false
     const claimedJob = kind === 'ephemeral' ? this.jobOfFirstClaim(path) : null
     const isAttempt = this.claimedJob !== null && path === `${this.claimedJob}/${ATTEMPT_NODE}`
-    const isGroup = kind === 'ephemeral' && this.isFirstGroup(path)
+    const isGroup = kind === 'ephemeral' && this.isGroupOfFirstClaim(path)
     const claimExcessMax = claimedJob !== null || isGroup || isAttempt ? EXEMPT_NODES_MAX : 0
     const excessMax = kind === 'container' ? this.excessMaxOfDirectory(request, path) : claimExcessMax
     if (excessMax === 0) return false
@@ -217,11 +217,11 @@ export class JobRoom {
     return this.find(claim.job) === 0 ? null : claim.job
   }
 
-  /** Whether `path` is the first node of a group in a queue that has a claim. */
-  private isFirstGroup(path: string): boolean {
+  /** Whether `path` can be the node of the group of a queue's only claim, which precedes it in its transaction. */
+  private isGroupOfFirstClaim(path: string): boolean {
     const directory = path.slice(0, path.lastIndexOf('/'))
-    if (!directory.endsWith(`/${GROUPS_DIRECTORY}`) || this.childCountOf(directory) > 0) return false
-    return this.childCountOf(directory.slice(0, -GROUPS_DIRECTORY.length) + CLAIMS_DIRECTORY) > 0
+    if (!directory.endsWith(`/${GROUPS_DIRECTORY}`)) return false
+    return this.childCountOf(directory.slice(0, -GROUPS_DIRECTORY.length) + CLAIMS_DIRECTORY) === 1
   }
 
   private isNeededByWorker(path: string): boolean {

@@ -102,9 +102,9 @@ test('an end grants no permission, and its credit ends with it', () => {
   expect(codeOf(bench.multi(create('/app/result')))).toBe(QUOTA_EXCEEDED)
 })
 
-test('the directories of ends leave exempt nodes to those of workers, which leave two to a claim', () => {
+test('the directories of ends leave exempt nodes to those of workers, which leave three to a claim', () => {
   const bench = withQueues()
-  const queues = Array.from({ length: 14 }, (_, index) => `/app/q${index}`)
+  const queues = Array.from({ length: 12 }, (_, index) => `/app/q${index}`)
   for (const queue of queues) bench.run(bench.multi(create(queue), create(`${queue}/entries`), create(jobOf(0, queue))))
   const { count } = limit(bench, '/app')
   const containers = Array.from({ length: 50 }, (_, index) => create(`/app/${index}`, 0, container))
@@ -114,8 +114,10 @@ test('the directories of ends leave exempt nodes to those of workers, which leav
   const end = bench.multi(...END, ...containers.slice(1), create('/app/result'))
   bench.apply(end)
   expect(queues.map((queue) => bench.run(bench.create(`${queue}/taken`, '', container)))).toEqual(queues.map(() => OK))
+  expect(bench.run(bench.create('/app/q/groups', '', container))).toBe(OK)
   const directory = bench.multi(create('/app/new/taken', 0, container))
-  const claim = bench.multi(create(claimOf(1), 0, ephemeral), create(`${jobOf(1)}/_tskeeper_attempt`))
+  const group = create('/app/q/groups/group=a=', 0, ephemeral)
+  const claim = bench.multi(create(claimOf(1), 0, ephemeral), group, create(`${jobOf(1)}/_tskeeper_attempt`))
   const surplus = bench.multi(create(claimOf(0, '/app/idle'), 0, ephemeral))
   expect([end, directory, claim, surplus].map(codeOf)).toEqual([OK, QUOTA_EXCEEDED, OK, QUOTA_EXCEEDED])
   bench.apply(directory, claim, surplus)

@@ -98,6 +98,8 @@ function count(index: JobIndex, clock: Clocked, scanMax: number): JobQueries['co
     index.byRetryTime.first(),
     byTime.first((job) => isDelayed({ retryAtMs: dueMs(job, isRankTime) })),
     index.byRetryTime.first(isDelayed),
+    // A job that has waited for its group is not at its place in `inPlace`.
+    index.free.first(),
     index.heldBack.first(),
   ]
   const eldestJobs = [index.byId.first((job) => job.idTimeMs > 0), index.running.first(), index.byRetryTime.first()]

@@ -57,7 +57,8 @@ class Block {
   mostAttempts = 0
   /** The earliest due time of the jobs with fewer attempts than `mostAttempts`. A search that leaves out last attempts goes by this. */
   earliestOtherDueMs = Number.POSITIVE_INFINITY
-  hasPlainJob = false
+  /** The earliest due time of the jobs that a worker of 0.11.0 may get. */
+  earliestPlainDueMs = Number.POSITIVE_INFINITY
   /** Whether it has lost a job since these four were computed. */
   isOutdated = false
 
@@ -88,7 +89,7 @@ class Block {
   }
 
   remember(dueMs: number, { attempts, isPlain }: JobRow): void {
-    this.hasPlainJob ||= isPlain
+    if (isPlain) this.earliestPlainDueMs = Math.min(this.earliestPlainDueMs, dueMs)
     if (attempts < this.mostAttempts) this.earliestOtherDueMs = Math.min(this.earliestOtherDueMs, dueMs)
     if (attempts > this.mostAttempts) this.earliestOtherDueMs = this.earliestDueMs
     this.mostAttempts = Math.max(this.mostAttempts, attempts)
@@ -97,7 +98,7 @@ class Block {
 
   forgetAll(): void {
     this.isOutdated = false
-    this.hasPlainJob = false
+    this.earliestPlainDueMs = Number.POSITIVE_INFINITY
     this.earliestDueMs = Number.POSITIVE_INFINITY
     this.mostAttempts = 0
     this.earliestOtherDueMs = Number.POSITIVE_INFINITY
@@ -170,7 +171,7 @@ export class RowList {
     const start = this.locate(boundary)
     for (let blockIndex = start.blockIndex; blockIndex < this.blocks.length; blockIndex++) {
       const block = this.blockAt(blockIndex)
-      if (search.wantsOnlyPlain && !block.hasPlainJob) continue
+      if (search.wantsOnlyPlain && !search.reaches(block.earliestPlainDueMs)) continue
       const leavesOutMost = block.mostAttempts === search.leftOutAttempts
       if (!search.reaches(leavesOutMost ? block.earliestOtherDueMs : block.earliestDueMs)) continue
       const firstAt = blockIndex === start.blockIndex ? start.index : 0

@@ -21,7 +21,10 @@ export class ServerSupport {
 
   constructor(zk: ZooKeeper) {
     this.#zk = zk
-    hooksOf(zk).onSessionChange(() => (this.memberHasExtension = null))
+    hooksOf(zk).onSessionChange(() => {
+      this.memberHasExtension = null
+      this.memberKnowsGroups = false
+    })
   }
 
   /** Whether the member is known not to be one of 0.11.0, which would neither find nor hand out a call or a job of a group. */

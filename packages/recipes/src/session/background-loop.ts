@@ -40,10 +40,10 @@ export function logLoopFailure(zk: ZooKeeper, what: string, error: unknown): voi
 }
 
 /** Sleeps until the delay passes, the signal aborts or the client terminates, so no timer outlives the client. Never rejects. */
-export function sleepWhileOpen(zk: ZooKeeper, delayMs: number, signal?: AbortSignal): Promise<void> {
+export function sleepWhileOpen(zk: ZooKeeper, delayMs: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const check = (): void => {
-      if (signal?.aborted || isClientTerminated(zk)) finish()
+      if (signal.aborted || isClientTerminated(zk)) finish()
     }
     const finish = (): void => {
       timer.cancel()

@@ -50,7 +50,8 @@ test('each call gets the result of its own job, also after a retry and in a grou
   const calls = lengths.map((length) => lengthsOf(zk).call('x'.repeat(length), length % 3 === 0 ? { group: 'a' } : {}))
   expect(await Promise.all(calls)).toEqual(lengths)
   await until(async () => (await childrenOf(zk, 'replies')).length === 0)
-  expect([await childrenOf(zk, 'entries'), await childrenOf(zk, 'failed/reasons')]).toEqual([[], []])
+  await until(async () => (await childrenOf(zk, 'failed/reasons')).length === 0)
+  expect(await childrenOf(zk, 'entries')).toEqual([])
 })
 
 test('without a result codec, a handler returns text, bytes or nothing, and any other value ends its job all the same', async () => {
@@ -213,6 +214,16 @@ test("a retried job's last error lasts as long as the job, and a sweep spares it
   await queue.cancel(paths[1] ?? null)
   await queue.maintenance.cancelAll({ confirm: async () => undefined, onChanged: () => undefined })
   expect([await queue.size(), await childrenOf(zk, 'failed/reasons')]).toEqual([0, []])
+})
+
+test('an acknowledgement directly before close ends a retried job that has no last error', async () => {
+  await using world = await World.start()
+  const queue = lengthsOf(await world.client())
+  await queue.put('job')
+  await (await queue.take()).retry({ delayMs: 0 })
+  const zk = await world.client(QUIET)
+  await Promise.all([(await lengthsOf(zk).take()).acknowledge(), zk.close()])
+  expect(await queue.size()).toBe(0)
 })
 
 test('each attempt publishes its outcome once', async () => {

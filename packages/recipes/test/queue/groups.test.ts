@@ -1,4 +1,4 @@
-import { silentLogger, type ZooKeeper } from '@tskeeper/client'
+import { OPEN_ACL, Perm, silentLogger, type ZooKeeper } from '@tskeeper/client'
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { expect, vi } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue, type TakenEntry, textCodec } from '../../src/index.ts'
@@ -178,6 +178,42 @@ test('a group goes on if its job is cancelled while the reply to its claim is lo
   expect(textOf(await taking)).toBe('a2')
 })
 
+test('a group goes on if its job is cancelled while the acknowledgement is lost', async () => {
+  await using world = await World.start()
+  const orders = ordersOf(await world.client())
+  await putAll(orders, 'a1', 'a2')
+  const entry = await ordersOf(await world.proxied(QUIET)).take()
+  const lost = world.proxy.loseRequest(Opcode.multi).then(() => world.proxy.block())
+  const acknowledging = entry.acknowledge()
+  await lost
+  await orders.cancel(entry.id, { running: true })
+  world.proxy.unblock()
+  await acknowledging
+  expect(textOf(await orders.take())).toBe('a2')
+})
+
+test('a group goes on after a release that was refused at first', async () => {
+  await using world = await World.start()
+  const zk = await world.client(QUIET)
+  const orders = ordersOf(zk)
+  await putAll(orders, 'a1')
+  const entry = await orders.take()
+  await zk.setAcl('/app/orders/taken', [{ scheme: 'world', id: 'anyone', perms: Perm.all & ~Perm.delete }])
+  await expect(entry.release()).rejects.toMatchObject({ code: 'NO_AUTH' })
+  await zk.setAcl('/app/orders/taken', OPEN_ACL)
+  expect(textOf(await orders.take())).toBe('a1')
+})
+
+test('the oldest waiting job may be one that has just got its turn', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const orders = ordersOf(zk)
+  const [, second] = await putAll(orders, 'a1', 'a2', 'b1')
+  await (await orders.take()).acknowledge()
+  const { oldest } = await orders.maintenance.ask({ kind: 'count', nowMs: Date.now(), isRankTime: false })
+  expect(oldest.map((name) => `/app/orders/entries/${name}`)).toContain(second)
+})
+
 test("a job ends although somebody has deleted its group's node", async () => {
   await using world = await World.start()
   const zk = await world.client()
@@ -202,6 +238,16 @@ leaderTest('groups drain at a full quota', async () => {
   await limit(zk, 2)
   await (await orders.take()).retry({ delayMs: 0 })
   expect((await drain(orders)).sort()).toEqual(['a1', 'a2', 'b1'])
+})
+
+leaderTest("other groups go on at a full quota while a cancelled job's worker still has its group", async () => {
+  await using world = await World.start({ enforceQuota: true })
+  const zk = await world.client(QUIET)
+  const orders = ordersOf(zk)
+  await putAll(orders, 'a1', 'b1')
+  await limit(zk, 2)
+  await orders.cancel((await orders.take()).id, { running: true })
+  expect(textOf(await orders.poll())).toBe('b1')
 })
 
 fallbackTest("producers leave room for a group's nodes under Apache's quotas", async () => {

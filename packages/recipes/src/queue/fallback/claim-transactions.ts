@@ -165,7 +165,7 @@ export class ClaimTransactions {
         const isMissing = isZooKeeperError(error, 'NO_NODE')
         const isAtJob = failed?.path.startsWith(`${paths.entries}/`) === true
         const isAtClaim = failed?.path.startsWith(`${paths.claims}/`) === true
-        const ofGroup = batch.candidates.find(({ groupPath }) => groupPath === failed?.path)
+        const ofGroup = failed && batch.candidates.find(({ groupPath }) => groupPath === failed.path)
         const isLostRace = isMissing || isZooKeeperError(error, isAtClaim || ofGroup ? 'NODE_EXISTS' : 'BAD_VERSION')
         if (isTransientError(error)) {
           mayHaveClaimed ||= isZooKeeperError(error) && error.mayHaveBeenApplied

@@ -106,10 +106,10 @@ export class JobProbe implements WorkProbe {
     const { jobs, nextMs } = chooseFromListing(this.#queue, listing, terms.of(1, null))
     this.#balances = balances
     // Cache the due time only if the listing agrees with the Stats' child counts: a job may have been claimed between the reads.
-    this.#dueMs =
-      jobs.length === 0 && listing.jobs.size - (listing.claims?.length ?? 0) === unclaimedCount
-        ? Math.min(nextMs, terms.nextMs)
-        : 0
+    const isConsistent = listing.jobs.size - (listing.claims?.length ?? 0) === unclaimedCount
+    // A finished job changes no balance, but lets the next job of its group start.
+    const mayFreeOthers = listing.jobs.index.heldBack.size > 0 && listing.jobs.index.running.size > 0
+    this.#dueMs = jobs.length === 0 && isConsistent && !mayFreeOthers ? Math.min(nextMs, terms.nextMs) : 0
     return jobs.length > 0 && !(await this.#isAtLimit())
   }
 

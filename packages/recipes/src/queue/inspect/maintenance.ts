@@ -124,7 +124,14 @@ async function changeFailed<T>(
     const refused = await removeInBatches(failed.jobs, removals, step, progress)
     const batched = new Set(removals.map(({ name }) => name))
     const others = page.map(({ name }) => name).filter((name) => !batched.has(name))
-    await forEach([...refused, ...others], changeOne)
+    const rest = new Set([...refused, ...others])
+    const singles = page.filter(({ name }) => rest.has(name))
+    // The jobs of a group return in the order of their requeues.
+    for (const job of singles) if (layouts.groupOf(job) !== null) await changeOne(job.name)
+    await forEach(
+      singles.filter((job) => layouts.groupOf(job) === null),
+      ({ name }) => changeOne(name),
+    )
   }
   return unknown
 }

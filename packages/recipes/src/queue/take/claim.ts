@@ -15,9 +15,6 @@
 //            the claim. Its lease watches it once it is 100 ms old
 //   read     the client reads the claim just before the transaction. This replaces a check that has become impossible
 //   watch    the claim was made by name, so the leader may be Apache's. It is watched at once
-//
-// The claim of a job in a group comes with the group's node, and the job's end deletes both. If the claim ends in any other way, only its
-// worker can delete that node, and the group waits until it has.
 
 import { isZooKeeperError, retries, TransactionError, type TransactionOperation, ZooKeeperError } from '@tskeeper/client'
 import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
@@ -25,11 +22,10 @@ import { EXPECTED_STAT } from '@tskeeper/protocol'
 import { assert } from '@tskeeper/protocol/basics'
 import { NodeLease } from '../../lock/node-lease.ts'
 import { deleteOwnEphemeral } from '../../nodes/protected-create.ts'
-import { sleepWhileOpen } from '../../session/background-loop.ts'
 import { sessionStatus, untilDoneOrSessionMayHaveExpired } from '../../session/session-monitor.ts'
-import { GRACE_MS } from '../../session/time-limit.ts'
 import type { ContenderNode } from '../../wait-queue/contender-node.ts'
 import type { QueueExtension } from '../queue-extension.ts'
+import { GroupNode } from './group-node.ts'
 
 export type Proof = 'check' | 'read' | 'watch'
 
@@ -47,8 +43,8 @@ const ENDED: State = { name: 'ended' }
 
 export class Claim {
   readonly node: ContenderNode
-  /** The node of the job's group. Null if it has none, or the node is known to be gone. */
-  groupPath: string | null
+  /** Null unless the job has a group. */
+  readonly group: GroupNode | null
   /** Called when the watch finds that another client has deleted the claim, as `cancel` does. A lost session does not count. */
   onDeletedByOthers: (() => void) | null = null
   #state: State = HELD
@@ -58,7 +54,7 @@ export class Claim {
 
   constructor(node: ContenderNode, origin: Origin, groupPath: string | null) {
     this.node = node
-    this.groupPath = groupPath
+    this.group = groupPath === null ? null : new GroupNode(groupPath, node)
     this.#origin = origin
   }
 
@@ -95,6 +91,7 @@ export class Claim {
   /** Has the node watched, as early as its proof needs, unless the job is already ending. */
   watch(): void {
     if (this.#state.name !== 'held') return
+    this.group?.follow(() => this.isOver)
     const lease = this.#leased()
     const origin = this.#origin
     if (origin.proof !== 'watch') return
@@ -112,7 +109,7 @@ export class Claim {
 
   noteEnded(): void {
     this.#state = ENDED
-    this.groupPath = null
+    this.group?.noteGone()
     if (this.#lease !== null) this.#tellLease(this.#lease)
   }
 
@@ -126,25 +123,9 @@ export class Claim {
   }
 
   release(): Promise<void> {
-    this.#releasing ??= this.groupPath === null ? this.#release() : this.#release().then(() => this.leaveGroup())
+    const { group } = this
+    this.#releasing ??= group === null ? this.#release() : this.#release().finally(() => group.leave())
     return this.#releasing
-  }
-
-  /** Deletes the group's node after the claim has gone, unless it is the next worker's by now. Never rejects. */
-  async leaveGroup(): Promise<void> {
-    const path = this.groupPath
-    if (path === null) return
-    this.groupPath = null
-    const { zk, sessionId, czxid } = this.node
-    // The client keeps trying after a refusal, and logs it.
-    const deleting = deleteOwnEphemeral(zk, { path, sessionId, czxid, mayBeReplaced: true }).catch(() => undefined)
-    await untilDoneOrSessionMayHaveExpired(zk, sessionId, deleting)
-  }
-
-  #noteDeletedByOthers(): void {
-    // The handler gets as long to stop as before its worker abandons it.
-    if (this.groupPath !== null) void sleepWhileOpen(this.node.zk, GRACE_MS).then(() => this.leaveGroup())
-    this.onDeletedByOthers?.()
   }
 
   #release(): Promise<void> {
@@ -180,7 +161,7 @@ export class Claim {
 
   #leased(): NodeLease {
     if (this.#lease === null) {
-      this.#lease = new NodeLease(this.node, this.node.czxid, () => this.#noteDeletedByOthers())
+      this.#lease = new NodeLease(this.node, this.node.czxid, () => this.onDeletedByOthers?.())
       this.#tellLease(this.#lease)
     }
     return this.#lease

@@ -50,9 +50,13 @@ export class ClaimsDirectory {
 
   /** Like `create`. The nodes of groups belong to the claims, and are as closed. */
   async createGroups(): Promise<boolean> {
+    const { zk, paths } = this.#home
     const acl = this.#acl === OPEN_ACL ? await this.#aclLikeJobs(null) : this.#acl
-    if (acl !== null) await ensureDirectory(this.#home.zk, this.#home.paths.groups, acl, null)
-    return acl !== null
+    if (acl === null) return false
+    await ensureDirectory(zk, paths.groups, acl, null)
+    // The job may be cancelled before its claim, and servers keep a container that has never had a child.
+    void makeContainerCollectable(zk, paths.groups, acl)
+    return true
   }
 
   noteUsed(): void {

@@ -3,46 +3,41 @@
 //
 //   check of the claim | delete claim | delete job | delete group's node | successor and reasons | reply | attached writes
 //
-// `claim.ts` says when there is a check. The two deletes must be the first ones, because the leader knows a job's end by them. Reasons
-// and the reply never keep a job from ending: if the servers refuse them, the transaction is repeated with less.
+// `claim.ts` says when there is a check. The two deletes must be the first ones, because the leader knows a job's end by them.
+// The reasons and the reply are `OptionalWrites`.
 
 import {
   type Acl,
   isZooKeeperError,
   OPEN_ACL,
   type OperationOptions,
-  TransactionError,
   type TransactionOperation,
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
 import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
+import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
 import { isOpenAcl } from '@tskeeper/protocol'
 import { ensureDirectory, parentPathOf } from '../../nodes/directory.ts'
 import { hasHiddenPasswords, lastingAcl, nearestAcl } from '../../nodes/existing-acl.ts'
 import { GuardedEphemeralWrite } from '../../nodes/guarded-write.ts'
-import {
-  backOffUntilConnected,
-  isQuotaOrMemoryError,
-  isSessionExpiredError,
-  isTransientError,
-  retryInSession,
-} from '../../session/retry.ts'
+import { backOffUntilConnected, isSessionExpiredError, isTransientError, retryInSession } from '../../session/retry.ts'
 import { WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
-import { emptied, type ReplyWrite } from '../calls/reply.ts'
+import type { ReplyWrite } from '../calls/reply.ts'
 import { maybeSweepFailureReasons } from '../failure-reasons.ts'
 import type { AttachedWrites } from '../put/attached-writes.ts'
 import { LOSSES_MAX, SMALL_DATA_BYTES } from '../put/batch-write.ts'
 import { hasQuotaForFailureReason, withFreedQuota } from '../quota-reserve.ts'
+import type { AttemptReport } from './attempt-end.ts'
 import { type Claim, isCheckFailed, isCheckRefused, type Proof } from './claim.ts'
+import { OptionalWrites, type Reason } from './optional-writes.ts'
 import type { SourceQueue } from './source-queue.ts'
 
 /** The node that replaces a job after `retry`, `fail` or `requeue`. */
 export interface Successor {
   readonly path: string
   readonly mode: 'persistent' | 'persistent-sequential'
-  /** The node that stores why the attempt has failed. */
-  readonly reason?: { readonly path: string; readonly text: string } | undefined
+  readonly reason?: Reason | undefined
 }
 
 export interface EndingJob {
@@ -56,6 +51,7 @@ export interface EndingJob {
   readonly successor: Successor | null
   /** Null unless it is an acknowledgement with attached writes. */
   readonly attached: AttachedWrites | null
+  readonly report: AttemptReport
 }
 
 /** The fate of an earlier transaction that this job shared with others. After one, its claim may be gone, and may have a successor. */
@@ -83,7 +79,7 @@ export function sharedEndOf(job: EndingJob): TransactionOperation[] | null {
 function ownOperationsOf({ claim, path }: EndingJob, proof: Proof): TransactionOperation[] {
   const operations = claim.deletion(proof)
   operations.push({ type: 'delete', path })
-  if (claim.groupPath !== null) operations.push({ type: 'delete', path: claim.groupPath })
+  if (claim.group?.isLeft === false) operations.push({ type: 'delete', path: claim.group.path })
   return operations
 }
 
@@ -100,10 +96,9 @@ class JobEnd {
   #hasTried: boolean
   /** Whether a transaction whose reply was lost may have ended the job. */
   #isInDoubt: boolean
-  // What the next try includes of the parts that the job can end without.
-  #newReason: Successor['reason']
-  #errorPaths: readonly string[]
-  #reply: ReplyWrite | null
+  readonly #optional: OptionalWrites
+  /** A path in the transaction whose parent directory is missing. */
+  #orphan: string | undefined
 
   constructor(queue: SourceQueue, job: EndingJob, shared: SharedAttempt, changes: WriteOutcomeTracker) {
     this.#zk = queue.home.zk
@@ -112,76 +107,72 @@ class JobEnd {
     this.#changes = changes
     this.#hasTried = shared !== 'none'
     this.#isInDoubt = shared === 'in doubt'
-    this.#errorPaths = job.errorPaths
-    this.#reply = job.reply
+    this.#optional = new OptionalWrites(job.successor?.reason ?? null, job.errorPaths, job.reply)
   }
 
   async run(): Promise<void> {
     const { paths } = this.#queue.home
     const { claim, successor } = this.#job
-    const reason = successor?.reason
-    if (reason !== undefined && (await hasQuotaForFailureReason(this.#zk, paths.queue))) this.#newReason = reason
+    const hasReason = successor?.reason !== undefined
+    if (hasReason && !(await hasQuotaForFailureReason(this.#zk, paths.queue))) this.#optional.leaveOutReason()
     await this.#commitWithRetries()
     claim.noteEnded()
-    if (reason !== undefined) void maybeSweepFailureReasons(this.#zk, paths.failed.queue)
+    if (hasReason) void maybeSweepFailureReasons(this.#zk, paths.failed.queue)
   }
 
   async #commitWithRetries(): Promise<void> {
-    const { path, claim, successor, attached } = this.#job
-    /** A path in the transaction whose parent directory is missing. */
-    let orphan: string | undefined
     const commit = async (): Promise<void> => {
+      const orphan = this.#orphan
+      this.#orphan = undefined
       if (orphan !== undefined) await this.#createDirectoryOf(orphan)
       await this.#commit()
     }
     for (let failures = 1; ; failures += 1) {
       try {
-        if (this.#newReason !== undefined) return await commit()
+        if (this.#optional.reason !== null) return await commit()
         return await withFreedQuota(this.#zk, this.#queue.home.paths.queue, 'move an entry', { ownClaims: 1 }, commit)
       } catch (error) {
         this.#isInDoubt ||= isZooKeeperError(error) && error.mayHaveBeenApplied
-        if (this.#leaveOutCause(error, failures)) continue
-        if (attached?.refusal) throw error
-        const isMissing = isZooKeeperError(error, 'NO_NODE')
-        const isClaimMissing = isMissing && error.path === claim.node.path
-        if (isClaimMissing) claim.noteMissing()
-        orphan = isMissing ? [successor?.path, successor?.reason?.path].find((each) => each === error.path) : undefined
-        if (orphan !== undefined) continue
-        // A missing job does not prove that the attached writes were made: the job may have been cancelled.
-        if (this.#isInDoubt && isMissing && attached === null && (await this.#isJobGone())) return
+        if (this.#changeTransaction(error, failures)) continue
+        if (this.#job.attached?.refusal) throw error
+        if (isLoss(error)) return await this.#endAfterLoss(error)
         if (isTransientError(error)) await backOffUntilConnected(this.#zk, null, failures)
-        else if (isLoss(error) && (isClaimMissing || this.#newReason === undefined)) {
-          // A caller of `take` may never release a job that it has lost.
-          if (claim.groupPath !== null) void claim.release().catch(() => undefined)
-          throw lostClaimError(path, this.#isInDoubt, error)
-        }
-        // An ACL, a quota or the size limit may have rejected only the reason.
-        else if (this.#newReason !== undefined) this.#newReason = undefined
-        else throw error
+        // An ACL may have refused only the reason.
+        else if (!this.#optional.leaveOutReason()) throw error
       }
     }
   }
 
-  /** Leaves out or shrinks an optional operation that may have caused the error. Returns whether there was one. */
-  #leaveOutCause(error: unknown, failures: number): boolean {
-    const { claim } = this.#job
-    const reply = this.#reply
-    // Apache's servers drop the connection at a request above their limit.
-    const isDropped = isTransientError(error) && failures >= LOSSES_MAX && isLarge(reply)
-    const isTooLarge = isDropped || isQuotaOrMemoryError(error) || isZooKeeperError(error, 'REQUEST_TOO_LARGE')
-    const failedPath = error instanceof TransactionError ? error.path : undefined
-    if (reply !== null && reply.data.length > 0 && isTooLarge && this.#newReason === undefined) this.#reply = emptied(reply)
-    else if (reply !== null && failedPath === reply.path) this.#reply = isTooLarge ? emptied(reply) : null
-    else if (failedPath === claim.groupPath && isZooKeeperError(error, 'NO_NODE')) claim.groupPath = null
-    else if (this.#deletedErrorPaths.some((path) => path === failedPath))
-      this.#errorPaths = this.#errorPaths.filter((path) => path !== failedPath)
-    else return false
-    return true
+  /** Returns whether the next try can avoid the error. */
+  #changeTransaction(error: unknown, failures: number): boolean {
+    const { claim, successor } = this.#job
+    // A server that reports no request limit drops the connection at a longer one.
+    const isDropped = isTransientError(error) && failures >= LOSSES_MAX && !hooksOf(this.#zk).knowsRequestLimit()
+    if (this.#optional.leaveOutCause(error, isDropped)) return true
+    if (!isZooKeeperError(error, 'NO_NODE')) return false
+    if (error.path === claim.group?.path) {
+      claim.group.noteGone()
+      return true
+    }
+    this.#orphan = [successor?.path, successor?.reason?.path].find((path) => path === error.path)
+    if (this.#orphan !== undefined) return true
+    // A sweep may have deleted the reason that the new one was to replace, or its directory.
+    return error.path !== claim.node.path && error.path !== this.#job.path && this.#optional.leaveOutReason()
   }
 
-  /** A new reason replaces the node at its own path. */
-  get #deletedErrorPaths(): readonly string[] {
-    return this.#errorPaths.filter((path) => path !== this.#newReason?.path)
+  /** The claim or the job is gone. Rejects, unless an earlier try may have caused that. */
+  async #endAfterLoss(error: unknown): Promise<void> {
+    const { path, claim, attached, report } = this.#job
+    const isMissing = isZooKeeperError(error, 'NO_NODE')
+    if (isMissing && error.path === claim.node.path) claim.noteMissing()
+    // The job may also have been cancelled. So its absence proves neither that the attached writes were made, nor that the group is free.
+    if (this.#isInDoubt && isMissing && attached === null && (await this.#isJobGone())) {
+      await claim.group?.leave()
+      return report.publish('unknown')
+    }
+    // A caller of `take` may never release a job that it has lost.
+    if (claim.group !== null) void claim.release().catch(() => undefined)
+    throw lostClaimError(path, this.#isInDoubt, error)
   }
 
   async #commit(): Promise<void> {
@@ -203,8 +194,7 @@ class JobEnd {
     claim.throwIfGone()
     const operations = ownOperationsOf(this.#job, proof)
     if (successor !== null) operations.push(...(await this.#creationsOf(successor)))
-    for (const path of this.#deletedErrorPaths) operations.push({ type: 'delete', path })
-    if (this.#reply !== null) operations.push(this.#reply)
+    operations.push(...this.#optional.operations)
     if (attached === null) await this.#send(operations, proof)
     else await attached.commit(operations, (all) => this.#send(all, proof))
   }
@@ -229,14 +219,14 @@ class JobEnd {
 
   /** Reads the job's data and ACL from the server: the program may have modified `data`, and the producer's ACL may differ from ours. */
   async #creationsOf({ path, mode }: Successor): Promise<TransactionOperation[]> {
-    const reason = this.#newReason
+    const { reason } = this.#optional
     const [{ data, isNull }, acl, leftover] = await Promise.all([
       this.#zk.get(this.#job.path),
-      this.#copyAcl(this.#job.path, reason === undefined ? [path] : [path, reason.path]),
+      this.#copyAcl(this.#job.path, reason === null ? [path] : [path, reason.path]),
       reason && this.#zk.exists(reason.path),
     ])
     const operations: TransactionOperation[] = [{ type: 'create', path, data: isNull ? null : data, mode, acl }]
-    if (reason === undefined) return operations
+    if (reason === null) return operations
     if (leftover !== null) operations.push({ type: 'delete', path: reason.path })
     // The reason may quote the job's data, so its node gets the job's ACL.
     operations.push({ type: 'create', path: reason.path, data: reason.text, acl })

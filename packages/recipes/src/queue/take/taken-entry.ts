@@ -2,6 +2,7 @@
 
 import { isZooKeeperError, type TransactionOperation, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import * as checks from '@tskeeper/client/internal/argument-checks'
+import { expectingErrors } from '@tskeeper/client/internal/caller-stack'
 import * as layouts from '@tskeeper/protocol/layouts'
 import * as queues from '@tskeeper/protocol/queues'
 import {
@@ -25,7 +26,7 @@ import { isQuotaOrMemoryError } from '../../session/retry.ts'
 import { untilDoneOrSessionMayHaveExpired } from '../../session/session-monitor.ts'
 import { markMaybeApplied } from '../../session/write-outcome-tracker.ts'
 import { DONE, failedReply, replyWriteOf, resultReply } from '../calls/reply.ts'
-import { errorPathsOf, type Failure, failureReasonPath, lastErrorPath } from '../failure-reasons.ts'
+import { type Failure, failureReasonPath, lastErrorPath } from '../failure-reasons.ts'
 import { AttachedWrites, attachedPutOf, type QueueWithPut } from '../put/attached-writes.ts'
 import { QueuePaths } from '../queue-paths.ts'
 import { AttemptReport, type Outcome } from './attempt-end.ts'
@@ -388,7 +389,9 @@ export class TakenEntry implements AsyncDisposable {
   #beginEnd(ending: Ending): Promise<void> {
     if (this.#endings.size > 0) return this.#endIfOthersFail(ending)
     const operations = sharedEndOf(this.#endingJob(ending))
-    return operations === null ? this.#endAlone(ending, 'none') : this.#endWithOthers(ending, operations)
+    const ended = operations === null ? this.#endAlone(ending, 'none') : this.#endWithOthers(ending, operations)
+    if (ending.successor === null && this.#name.attempts > 0) this.#deleteLastError()
+    return ended
   }
 
   async #endIfOthersFail(ending: Ending): Promise<void> {
@@ -424,18 +427,26 @@ export class TakenEntry implements AsyncDisposable {
     return {
       path: this.path,
       claim: this.#claim,
-      errorPaths: staysInQueue ? [] : this.#errorPaths,
+      errorPaths: staysInQueue ? [] : this.#errorPathsOf(successor),
       reply: reply && replyWriteOf(paths, this.#name, reply),
       successor,
       attached: successor === null ? this.#attached : null,
+      report: this.#report,
     }
   }
 
-  /** The claim of a failed job has shown whether it has a reason. */
-  get #errorPaths(): string[] {
+  /** The claim of a failed job has shown whether it has a reason. An acknowledgement leaves the last error to `#deleteLastError`. */
+  #errorPathsOf(successor: Successor | null): string[] {
     const { paths } = this.#queue.home
-    const all = errorPathsOf(paths, this.#name)
-    return this.failure?.reason === null ? all.filter((path) => path !== failureReasonPath(paths.queue, this.#name)) : all
+    const reason = typeof this.failure?.reason === 'string' ? failureReasonPath(paths.queue, this.#name) : null
+    const lastError = successor !== null && this.#name.attempts > 0 ? lastErrorPath(paths, this.#name) : null
+    return [reason, lastError].filter((path) => path !== null)
+  }
+
+  /** The node may be missing, which would fail the acknowledgement if they shared a transaction. A sweep deletes it if this fails. */
+  #deleteLastError(): void {
+    const path = lastErrorPath(this.#queue.home.paths, this.#name)
+    expectingErrors(() => this.#zk.delete(path, { missingOk: true })).catch(() => undefined)
   }
 
   #givenBack(name: string): Ending {

@@ -27,6 +27,7 @@ export class WorkerTerms {
   readonly #passedOver = new Map<string, PassedOver>()
   /** The number of claims of jobs that were not passed over. */
   #claimCount = 0
+  #lastTermsMs = 0
 
   constructor(zk: ZooKeeper, isRankTime: boolean) {
     this.#zk = zk
@@ -42,16 +43,16 @@ export class WorkerTerms {
     )
   }
 
-  /** When the next skipped job may be taken again, or Infinity. */
+  /** When the next job that the last terms have skipped may be taken again, or Infinity. That time may have passed since. */
   get nextMs(): number {
-    const nowMs = this.#zk.runtime.clock.nowMs()
-    const later = this.#passedOver.values().filter(({ untilMs }) => untilMs > nowMs)
+    const later = this.#passedOver.values().filter(({ untilMs }) => untilMs > this.#lastTermsMs)
     return later.reduce((least, { untilMs }) => Math.min(least, untilMs), Number.POSITIVE_INFINITY)
   }
 
   /** The present terms for `count` jobs. */
   of(count: number, isolation: CrashIsolation | null, accepted: readonly number[] | null = null): queues.WorkerTerms {
     const nowMs = this.#zk.runtime.clock.nowMs()
+    this.#lastTermsMs = nowMs
     const skipped: string[] = []
     const demoted: string[] = []
     for (const [name, { untilMs, untilClaimCount }] of this.#passedOver) {
