@@ -8,6 +8,8 @@ export type NodePage = 'tree' | 'history' | 'changes'
 /** A page of a queue's jobs. */
 export interface JobListChoice {
   readonly state: JobState
+  /** Lists only the jobs of this group. */
+  readonly group?: string | undefined
   /** For each earlier page, the name of its last job. */
   readonly cursors: readonly string[]
 }
@@ -22,12 +24,13 @@ export type Route =
   | { readonly page: 'log' }
   | { readonly page: 'configuration' }
 
-const JOB_LIST = /^(#\/tree\/.*)\?jobs=(waiting|delayed|running|failed)((?:&after=[^&]*)*)$/
+const JOB_LIST = /^(#\/tree\/.*)\?jobs=(waiting|delayed|running|failed|all)(?:&group=([^&]+))?((?:&after=[^&]*)*)$/
 
 /** Parses a fragment such as `#/tree/brokers/ids`. An unknown fragment leads to the overview. */
 export function parseRoute(hash: string): Route {
-  const [, node = hash, state, after = ''] = JOB_LIST.exec(hash) ?? []
-  const jobs = state && { jobs: { state: state as JobState, cursors: after.split('&after=').slice(1).map(decoded) } }
+  const [, node = hash, state, group, after = ''] = JOB_LIST.exec(hash) ?? []
+  const cursors = after.split('&after=').slice(1).map(decoded)
+  const jobs = state && { jobs: { state: state as JobState, ...(group && { group: decoded(group) }), cursors } }
   const [, page = '', ...names] = node.replace(/^#/, '').split('/')
   switch (page) {
     case 'tree':
@@ -68,8 +71,10 @@ export function routeHash(route: Route): string {
   }
 }
 
-function jobListQuery({ state, cursors }: JobListChoice): string {
-  return `?jobs=${state}${cursors.map((name) => `&after=${encodeURIComponent(name)}`).join('')}`
+function jobListQuery({ state, group, cursors }: JobListChoice): string {
+  // A group can hold half of a surrogate pair, at which `encodeURIComponent` throws.
+  const filter = group === undefined ? '' : `&group=${encodeURIComponent(group.replace(/\p{Cs}/gu, '\ufffd'))}`
+  return `?jobs=${state}${filter}${cursors.map((name) => `&after=${encodeURIComponent(name)}`).join('')}`
 }
 
 /** Percent-decodes the text, or returns it unchanged if it is malformed, as a URL typed by hand can be. */

@@ -6,6 +6,11 @@ test.each<readonly [Route, string]>([
   [{ page: 'tree', path: '/' }, '#/tree/'],
   [{ page: 'tree', path: '/a b/c%d/ü?#' }, '#/tree/a%20b/c%25d/%C3%BC%3F%23'],
   [{ page: 'tree', path: '/q', jobs: { state: 'failed', cursors: ['a&b', 'c'] } }, '#/tree/q?jobs=failed&after=a%26b&after=c'],
+  [
+    { page: 'tree', path: '/q', jobs: { state: 'all', group: 'a&after=/', cursors: [] } },
+    '#/tree/q?jobs=all&group=a%26after%3D%2F',
+  ],
+  [{ page: 'tree', path: '/q', jobs: { state: 'waiting', group: 'a', cursors: ['b'] } }, '#/tree/q?jobs=waiting&group=a&after=b'],
   [{ page: 'tree', path: '/q?jobs=failed' }, '#/tree/q%3Fjobs%3Dfailed'],
   [{ page: 'search', text: 'a/b c' }, '#/search/a%2Fb%20c'],
   [{ page: 'sessions', id: null }, '#/sessions'],
@@ -22,6 +27,10 @@ test.each<readonly [Route, string]>([
 
 test.each(['', '#', '#/nowhere', '#token=abc'])('%j is the overview', (hash) => {
   expect(parseRoute(hash)).toEqual({ page: 'overview' })
+})
+
+test('a group with half of a surrogate pair still gets a link', () => {
+  expect(routeHash({ page: 'tree', path: '/q', jobs: { state: 'all', group: '\ud83d', cursors: [] } })).toContain('&group=')
 })
 
 test('a URL with an unescaped percent sign or extra slashes is accepted', () => {

@@ -585,7 +585,7 @@ test("the console shows the addresses of a service's instances, however large th
   expect(children.map(({ facts }) => facts?.address)).toEqual(['10.0.0.7:80', undefined])
 })
 
-test('at a parent, queue lists the queues below with their counts, pauses and limits, and refuses every action', async () => {
+test('at a parent, queue lists the queues below with their counts, pauses and limits, and refuses to change them', async () => {
   await using server = await ServerFixture.start(ADMIN)
   await using zk = await connect(`127.0.0.1:${server.port}`, { auth: [{ scheme: 'digest', auth: LOGIN }] })
   await failJobs(new FifoQueue(zk, '/app/mails'), 2)
@@ -619,7 +619,7 @@ test('at a parent, queue lists the queues below with their counts, pauses and li
   json.queues[1].oldestAgeMs = expect.any(Number)
   const visitor = await new ConsoleVisitor(server.consoleUrl).signIn()
   expect((await visitor.read<RecipeSearchReply>('recipes', { path: '/app' })).queues).toMatchObject(json.queues)
-  for (const action of ['--requeue all', '--discard all -y', '--empty -y', '--failed', '--waiting', '--rate 1/s', '--resume'])
+  for (const action of ['--requeue all', '--discard all -y', '--empty -y', '--group a', '--waiting', '--rate 1/s', '--resume'])
     expect(await queueCommand(server, `/app ${action}`)).toEqual({
       code: 1,
       out: '',

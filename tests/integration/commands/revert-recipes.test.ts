@@ -99,6 +99,92 @@ test('the plan says what happens to the jobs of each kind of queue', async () =>
   ])
 })
 
+/** A retried job, one that it holds back, and a call. Returns the call's outcome. */
+async function putGroupAndCall(queue: FifoQueue): Promise<{ readonly outcome: Promise<unknown> }> {
+  for (const job of ['a1', 'a2']) await queue.put(job, { group: 'a' })
+  await (await queue.take()).retry({ delayMs: 3_600_000, reason: 'no stock' })
+  const outcome = queue.call('call').catch((error: unknown) => error)
+  await vi.waitUntil(async () => (await queue.size()) === 3)
+  return { outcome }
+}
+
+async function errorsOf(queue: FifoQueue): Promise<(string | null)[]> {
+  return (await Array.fromAsync(queue.jobs('delayed'))).map(({ lastError }) => lastError)
+}
+
+test.each(['--empty', '--cancel'])(
+  'after %s, only a revert of the queue itself brings back groups, calls and errors',
+  async (option) => {
+    await using stage = await start()
+    const queue = new FifoQueue(stage.zk, '/app/orders')
+    const { outcome } = await putGroupAndCall(queue)
+    const jobs = await jobsOf(stage.zk, queue.path)
+    const to = await stage.mistake()
+    const words = option === '--empty' ? [option, '--yes'] : jobs.flatMap((path) => [option, path])
+    expect((await stage.run(['queue', queue.path, ...words])).out).toBe('3 jobs cancelled\n')
+    expect(await outcome).toBeInstanceOf(Error)
+    expect(await stage.run(stage.argsOf('/app', to))).toMatchObject({ code: 0, effects: [], advice: '--include /app/orders' })
+    expect([await queue.size(), await stage.zk.children('/app/orders/failed/reasons')]).toEqual([0, []])
+    const { code, effects } = await stage.run(stage.argsOf(queue.path, to))
+    expect([code, ...effects]).toEqual([0, 'brings back 3 finished or cancelled jobs of /app/orders'])
+    expect([await jobsOf(stage.zk, queue.path), await errorsOf(queue)]).toEqual([jobs, ['no stock']])
+    await (await queue.take()).acknowledge()
+    expect([await queue.poll(), await queue.size()]).toEqual([null, 2])
+  },
+)
+
+test('a deleted queue comes back with its last errors, and without the nodes of groups and replies', async () => {
+  await using stage = await start()
+  const queue = new FifoQueue(stage.zk, '/app/orders')
+  await queue.put('b1', { group: 'b' })
+  await queue.take()
+  await queue.put('a1', { group: 'a' })
+  await (await queue.take()).retry({ delayMs: 3_600_000, reason: 'no stock' })
+  const to = await stage.mistake()
+  await stage.zk.delete(queue.path, { recursive: true })
+  const { code, effects } = await stage.run(stage.argsOf('/app', to))
+  expect([code, ...effects]).toEqual([0, 'brings back 2 deleted jobs of /app/orders'])
+  expect([await errorsOf(queue), await stage.zk.children('/app/orders/groups')]).toEqual([['no stock'], []])
+})
+
+test('a requeued job of a group is the same job, although it has a new number', async () => {
+  await using stage = await start()
+  const queue = new FifoQueue(stage.zk, '/app/orders')
+  await queue.put('a1', { group: 'a' })
+  await (await queue.take()).fail({ reason: 'no stock' })
+  const to = await stage.mistake()
+  await (await queue.failures())[0]?.requeue()
+  expect((await stage.run(stage.argsOf(queue.path, to))).effects).toEqual(['moves 1 requeued job of /app/orders back to failed'])
+  await (await queue.failures())[0]?.requeue()
+  await stage.zk.delete(queue.path, { recursive: true })
+  const { effects, out } = await stage.run(stage.argsOf('/app', to))
+  expect(effects).toEqual(['brings back 1 deleted job of /app/orders'])
+  expect(out).not.toContain('created after that moment')
+  expect(await queue.failures()).toMatchObject([{ group: 'a', reason: 'no stock' }])
+})
+
+test("a revert spares a queue's groups and replies, and reverts a program's own nodes with those names", async () => {
+  await using stage = await start()
+  const { zk } = stage
+  const mails = new FifoQueue(zk, '/app/mails')
+  const replies = new FifoQueue(zk, '/app/mails/replies')
+  const orders = new FifoQueue(zk, '/app/orders')
+  for (const queue of [mails, replies, orders]) await queue.put('old')
+  const settings = ['/app/mails/groups/admins', '/app/groups', '/app/mails/replies/text']
+  for (const path of settings) await zk.create(path, 'good', { withParents: true })
+  const to = await stage.mistake()
+  for (const path of settings) await zk.set(path, 'bad')
+  await replies.put('new')
+  await (await orders.take()).acknowledge()
+  await putGroupAndCall(orders)
+  const { code, out, advice } = await stage.run(stage.argsOf('/app', to))
+  expect([code, advice]).toEqual([0, '--include /app/mails/replies'])
+  expect(out).not.toMatch(/orders\/(groups|replies|failed)/)
+  for (const path of settings) expect(Buffer.from((await zk.get(path)).data).toString()).toBe('good')
+  expect(await zk.children(orders.path)).toEqual(expect.arrayContaining(['groups', 'replies']))
+  expect([await replies.size(), await orders.size(), await errorsOf(orders)]).toEqual([2, 3, ['no stock']])
+})
+
 test('the numbers of deleted and returning jobs are those of the revert, whatever the jobs went through', async () => {
   await using stage = await start()
   const random = new SeededRandom(1)

@@ -7,7 +7,7 @@ import type { DelayQueue } from '@tskeeper/recipes'
 import { CommandError } from '../command/command-error.ts'
 import { askConfirmation } from '../command/confirmation.ts'
 import type { Environment } from '../command/environment.ts'
-import { foundJobJson, foundJobText } from './job-list.ts'
+import { explainedJobText, foundJobJson } from './job-list.ts'
 import { maintenanceOf } from './recipe-search.ts'
 
 /** How many jobs are changed at once. */
@@ -45,14 +45,14 @@ export function handleOf(path: string, action: string, word: string): JobHandle 
   throw new CommandError(shownText(`--${action} is "${word}". Give ${forms}: ${advice}`))
 }
 
-function selectorOf(word: string): string | { readonly deduplicationKey: string } {
+export function selectorOf(word: string): string | { readonly deduplicationKey: string } {
   return word.startsWith('key=') ? { deduplicationKey: word.slice('key='.length) } : word
 }
 
 export async function showJob(queue: DelayQueue, word: string, values: JobOptions, environment: Environment): Promise<number> {
   const job = await queue.job(selectorOf(word))
   if (job === null) throw new CommandError(goneText(queue.path, word))
-  environment.out(values.json ? `${shownText(JSON.stringify(foundJobJson(job)))}\n` : foundJobText(job))
+  environment.out(values.json ? `${shownText(JSON.stringify(foundJobJson(job)))}\n` : await explainedJobText(queue, job, false))
   return 0
 }
 

@@ -80,13 +80,16 @@ export function waitQueueText({ path, kind, holders, waiters, holderCount, waiti
 }
 
 export function runningJobsText(jobs: readonly RunningJob[]): string {
-  const rows = jobs.map(({ id, session, startedAtMs, workerName = '' }) => [
+  const hasGroups = jobs.some(({ group }) => group !== undefined)
+  const rows = jobs.map(({ id, session, startedAtMs, workerName = '', group = '-' }) => [
     id,
+    ...(hasGroups ? [group] : []),
     startedAtMs === null ? '(no permission)' : (session ?? 'none (persistent)'),
     sinceText(startedAtMs),
     workerName,
   ])
-  return tableText([['RUNNING JOB', 'SESSION', 'SINCE', jobs.some(({ workerName }) => workerName) ? 'WORKER' : ''], ...rows])
+  const workerHead = jobs.some(({ workerName }) => workerName) ? 'WORKER' : ''
+  return tableText([['RUNNING JOB', ...(hasGroups ? ['GROUP'] : []), 'SESSION', 'SINCE', workerHead], ...rows])
 }
 
 export function skippedSubtreesText(leftOut: readonly SkippedSubtree[], limit: string): string {

@@ -1,7 +1,7 @@
 // `tskeeper queue`: shows a queue of the recipes or the queues below a path, pauses and limits a queue, and handles its jobs.
 
 import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
-import { baseName } from '@tskeeper/protocol'
+import { baseName, parentPath } from '@tskeeper/protocol'
 import { shellQuote, shownText } from '@tskeeper/protocol/basics'
 import {
   ADMISSIONS_NODE,
@@ -25,7 +25,8 @@ import { openSession } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import { durationText } from '../text/time-arguments.ts'
 import { cancelOrRunNow, emptyQueue, handleOf, requeueOrDiscard, showJob } from './job-actions.ts'
-import { failedJobJson, failedJobText, type JobPageRequest, printJobPage } from './job-list.ts'
+import { failedJobJson, failedJobText, failuresOf, inGroupText, type JobPageRequest, printJobPage, STATES } from './job-list.ts'
+import { JobSearch } from './job-search.ts'
 import { runningJobsText, sinceText } from './locks-text.ts'
 import { findQueues, printQueues, type QueueSearch, untilText } from './queue-list.ts'
 import { ClientRecipeSource } from './recipe-search.ts'
@@ -37,7 +38,12 @@ const RUNNING_MAX = 50
 const QUEUES_MAX = 50
 const PAGE_JOBS = 50
 const LIMITS_REMEDY = 'Set both limits again, as in --running-max 5 --rate none'
-const STATES = ['waiting', 'delayed', 'running'] as const
+const GROUP_LENGTH_MAX = 100
+/** Options that users of other queues try. */
+const OTHER_SPELLINGS = new Map([
+  ['--retry', '--requeue JOB or --requeue all retries failed jobs, and --run-now JOB ends the wait for a retry'],
+  ['--drain', '--empty deletes all waiting and delayed jobs'],
+])
 const ACTIONS = [
   ...STATES,
   'failed',
@@ -58,13 +64,19 @@ const SYNTAX = {
   operands: 'PATH',
   description: `Counts the waiting, running, delayed and failed jobs of the queue at PATH, and lists the ${LISTED_MAX} oldest failed ones with their reasons.
 It also lists the ${RUNNING_MAX} jobs that have been running longest, with their workers, and shows the queue's pause, its limits and the age of its oldest job.
-If PATH is not a queue, it lists all queues below it with their counts, pauses, limits and ages, and refuses every action. If PATH is a queue, it only names the queues below it.
+If PATH is not a queue, it lists all queues below it with their counts, pauses, limits and ages. --job and --failed then search all of them, and every other action is refused. If PATH is a queue, it only names the queues below it.
+A listed job shows its group, the job that holds it back, and the error of its last attempt.
 JOB is the id or the path of a job, or key=KEY with its deduplication key. Among failed jobs, a key names the one that failed last. --requeue and --discard also take the word all.
-In a PriorityQueue whose priorities are timestamps, jobs with a future one are counted as delayed instead of waiting.`,
+In a PriorityQueue whose priorities are timestamps, jobs with a future one are counted as delayed instead of waiting.
+The exit code is 0 whatever state the command shows, also for a paused queue or failed jobs. For alerts, read --json.`,
   options: {
     waiting: { help: "list a page of the waiting jobs with their payloads, in the queue's order" },
     delayed: { help: 'list a page of the delayed jobs with their payloads, by due time' },
     running: { help: 'list a page of the running jobs with their payloads and workers' },
+    group: {
+      value: 'NAME',
+      help: "list a page of this group's unfinished jobs, in its order. With --waiting, --delayed, --running or --failed, only those",
+    },
     limit: { value: 'N', help: `the number of jobs on a page (default: ${PAGE_JOBS})` },
     after: { value: 'JOBPATH', help: 'begin the page after this job. Each page ends with the value for the next one' },
     failed: { help: 'list all failed jobs' },
@@ -92,6 +104,7 @@ In a PriorityQueue whose priorities are timestamps, jobs with a future one are c
 type Options = ParsedOptionValues<typeof SYNTAX.options>
 
 export async function runQueue(args: readonly string[], environment: Environment): Promise<number> {
+  refuseOtherSpellings(args)
   // `--pause=10s` gets the same advice as `--pause 10s`.
   const words = args.flatMap((word) => (/^--pause=\d/.test(word) ? word.split('=') : word))
   const given = readCommandLine(SYNTAX, words, environment)
@@ -107,6 +120,7 @@ export async function runQueue(args: readonly string[], environment: Environment
   const actions = ACTIONS.filter((name) => values[name] !== undefined).map((name) => `--${name}`)
   if (actions.length > 1 && actions.join(' ') !== '--running-max --rate')
     throw new CommandError(`Give only one of ${actions.slice(0, -1).join(', ')} and ${actions.at(-1)}`)
+  checkGroup(values.group, actions)
   const page = pageRequestOf(values)
   const limits = limitsOf(values)
   const durationMs = pauseDurationOf(values)
@@ -122,8 +136,12 @@ export async function runQueue(args: readonly string[], environment: Environment
     const found = await findQueues(client, path)
     const isSetting = values.pause || values.resume || limits !== null
     if (queue === null || isParentOfQueues(path, found, isSetting)) {
-      if (actions.length > 0) throw parentError(path, found)
-      await printQueues(client, path, found, values.json === true, environment)
+      const isJson = values.json === true
+      const search = new JobSearch(client, path, found, isJson, environment)
+      if (values.job !== undefined) await search.printJobs(values.job)
+      else if (values.failed) await search.printFailures(values.group)
+      else if (actions.length > 0 || page !== null) throw parentError(path, found)
+      else await printQueues(client, path, found, isJson, environment)
       return 0
     }
     if (found.isQueue && found.paths.length > 0)
@@ -131,7 +149,11 @@ export async function runQueue(args: readonly string[], environment: Environment
     if (limits !== null) return await setLimits(client, queue, found.isQueue, limits, values, environment)
     if (isSetting) return await pauseOrResume(client, queue, found.isQueue, durationMs, values, environment)
     if (!found.isQueue && !isMissing) environment.error(noQueueText(path, found))
-    if (values.job !== undefined) return await showJob(queue, values.job, values, environment)
+    if (values.job !== undefined) {
+      // `checkJobs` has also let the jobs of the queues below pass.
+      handleOf(path, 'job', values.job)
+      return await showJob(queue, values.job, values, environment)
+    }
     if (values.empty) return await emptyQueue(queue, values, environment)
     for (const action of ['cancel', 'run-now'] as const)
       if (values[action] !== undefined) return await cancelOrRunNow(queue, action, values, environment)
@@ -152,17 +174,35 @@ export async function runQueue(args: readonly string[], environment: Environment
   }
 }
 
+function refuseOtherSpellings(args: readonly string[]): void {
+  for (const word of args) {
+    const [option = ''] = word.split('=')
+    const advice = OTHER_SPELLINGS.get(option)
+    if (advice !== undefined) throw new CommandError(`There is no option ${option}: ${advice}`)
+  }
+}
+
+/** An action that ignored the group, such as `--empty`, would change the jobs of all groups. */
+function checkGroup(group: string | undefined, actions: readonly string[]): void {
+  if (group === undefined) return
+  if (group === '' || group.length > GROUP_LENGTH_MAX)
+    throw new CommandError(`--group is "${shownText(group)}". Give the name of a group, with 1 to ${GROUP_LENGTH_MAX} characters`)
+  const other = actions.find((action) => ![...STATES, 'failed'].includes(action.slice('--'.length)))
+  if (other !== undefined) throw new CommandError(`--group only filters lists, so it does not work with ${other}`)
+}
+
 /** Null unless the options ask for a page of jobs. */
 function pageRequestOf(values: Options): JobPageRequest | null {
-  const { limit = String(PAGE_JOBS), after } = values
-  const state = STATES.find((name) => values[name])
+  const { limit = String(PAGE_JOBS), after, group } = values
+  const isWholeGroup = group !== undefined && !values.failed
+  const state = STATES.find((name) => values[name]) ?? (isWholeGroup ? 'unfinished' : undefined)
   if (state === undefined && (values.limit ?? after) !== undefined)
-    throw new CommandError('--limit and --after need one of --waiting, --delayed and --running')
+    throw new CommandError('--limit and --after need one of --waiting, --delayed and --running, or --group alone')
   if (!/^[1-9]\d{0,8}$/.test(limit))
     throw new CommandError(`--limit is "${shownText(limit)}". Give a number of jobs, such as 100`)
   if (after !== undefined && parseJobName(baseName(after)) === null)
     throw new CommandError(`--after is "${shownText(after)}". Give the path of a job, as at the end of the previous page`)
-  return state === undefined ? null : { state, limit: Number(limit), after, isJson: values.json === true }
+  return state === undefined ? null : { state, group, limit: Number(limit), after, isJson: values.json === true }
 }
 
 /** Null unless the options change a limit. */
@@ -200,9 +240,16 @@ function checkJobs(path: string, values: Options): void {
   for (const action of ['job', 'cancel', 'run-now', 'requeue', 'discard'] as const) {
     for (const word of [values[action] ?? []].flat()) {
       const isAll = word === 'all' && (action === 'requeue' || action === 'discard')
-      if (!isAll) handleOf(path, action, word)
+      if (!isAll) handleOf(action === 'job' ? searchedQueueOf(path, word) : path, action, word)
     }
   }
+}
+
+/** The queue below `top` that a job's path names, or else `top`. */
+function searchedQueueOf(top: string, word: string): string {
+  const isBelow = word.startsWith(top === '/' ? top : `${top}/`)
+  const queue = isBelow ? parentPath(parentPath(word)) : top
+  return queue.length > top.length ? queue : top
 }
 
 /** An action on a parent of queues would seem to work, and reach none of them. */
@@ -296,31 +343,33 @@ async function show(client: ZooKeeper, queue: DelayQueue, values: Options, envir
   const pause = await pauseOf(client, queue)
   const limits = await reader.limits(queue.path)
   const failuresMax = values.failed ? Number.POSITIVE_INFINITY : LISTED_MAX
+  const failures = failuresOf(queue, values.group)
   if (values.json) {
     // All jobs together may not fit in memory, so the JSON is printed in parts.
     const head = shownText(JSON.stringify({ path: queue.path, ...counts, ...pause, limits }))
     const jsonOf = (job: FailedJob, index: number): string =>
       (index === 0 ? '' : ',') + shownText(JSON.stringify(failedJobJson(job)))
     environment.out(`${head.slice(0, -1)},"failures":[`)
-    await printFailures(queue, failuresMax, jsonOf, environment)
+    await printFailures(failures, failuresMax, jsonOf, environment)
     environment.out(`],"runningJobs":${shownText(JSON.stringify(running))}}\n`)
     return
   }
   environment.out(overviewText(counts, pause, limits))
-  const count = await printFailures(queue, failuresMax, failedJobText, environment)
+  const count = await printFailures(failures, failuresMax, (job) => failedJobText(job), environment)
+  if (count === 0 && values.group !== undefined) environment.out(`\nNo failed jobs${inGroupText(values.group)}\n`)
   if (count < counts.failed && !values.failed) environment.out(`\n--failed also lists the other ${counts.failed - count}.\n`)
   if (running.length > 0) environment.out(`\n${runningJobsText(running)}${moreText(counts.running - running.length)}`)
 }
 
 /** Returns the number of printed jobs. */
 async function printFailures(
-  queue: DelayQueue,
+  failures: AsyncIterable<FailedJob>,
   countMax: number,
   textOf: (job: FailedJob, index: number) => string,
   environment: Environment,
 ): Promise<number> {
   let count = 0
-  for await (const job of queue.allFailures()) {
+  for await (const job of failures) {
     environment.out(textOf(job, count))
     count += 1
     if (count === countMax) break

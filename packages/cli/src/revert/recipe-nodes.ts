@@ -2,7 +2,7 @@
 
 import { decodeText } from '@tskeeper/client'
 import type { PastNode } from '@tskeeper/history/past-tree'
-import { baseName, childPath, parentPath } from '@tskeeper/protocol'
+import { baseName, childPath, PIN_NAME, parentPath } from '@tskeeper/protocol'
 import * as layouts from '@tskeeper/protocol/layouts'
 import { isQueuePartName } from '@tskeeper/protocol/recipe-state'
 import type { LiveNode } from '../subtree/read-nodes.ts'
@@ -30,6 +30,11 @@ export interface JobNode {
 
 const { CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY, ENTRIES_DIRECTORY, LIMITS_NODE, PAUSE_NODE, TIMED_PAUSE_NODE } = layouts
 export const QUEUE_DIRECTORIES: readonly string[] = [ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, layouts.RECEIPTS_DIRECTORY]
+/** The directories of a queue that hold only ephemeral nodes, with the names of those. */
+export const EPHEMERAL_DIRECTORIES: ReadonlyMap<string, RegExp> = new Map([
+  [layouts.GROUPS_DIRECTORY, /^group=[^=]+=$/],
+  [layouts.REPLIES_DIRECTORY, /^[\da-f-]{36}$/],
+])
 /** The ephemeral child that an `AtomicCounter` has while a client that has written to it is connected. */
 export const WRITER_MARKER: RegExp = /^_u_[\da-f-]{36}$/
 /** Longer data is neither a schedule's record nor a counter. */
@@ -47,8 +52,11 @@ export function findRecipeNodes(
   const { past, now } = trees
   // Sorted, so that parents precede their children.
   const paths = [...new Set([...past.keys(), ...now.keys()])].sort()
-  const isInQueue = (path: string): boolean => isQueuePartName(baseName(path))
-  const holders = new Set(paths.filter(isInQueue).map(parentPath))
+  const isContainer = (path: string): boolean => containers.has(path) || past.get(path)?.kind === 'container'
+  const hasPartName = (path: string): boolean => isQueuePartName(baseName(path))
+  const ephemeralDirectories = findEphemeralDirectories(paths, trees, isContainer)
+  const isInQueue = (path: string): boolean => hasPartName(path) || ephemeralDirectories.has(path)
+  const holders = new Set(paths.filter(hasPartName).map(parentPath))
   const shared = new Set(paths.filter((path) => !isInQueue(path)).map(parentPath))
   const queues = new Set<string>()
   const schedules = new Set<string>()
@@ -60,9 +68,8 @@ export function findRecipeNodes(
     const name = baseName(path)
     const parent = parentPath(path)
     const job = jobNodeAt(path, trees)
-    const isContainer = containers.has(path) || past.get(path)?.kind === 'container'
     // A whole queue may be called `receipts`, too.
-    const isDirectory = QUEUE_DIRECTORIES.includes(name) && isContainer && !holders.has(path)
+    const isDirectory = QUEUE_DIRECTORIES.includes(name) && isContainer(path) && !holders.has(path)
     if (job !== null) queues.add(job.queue)
     else if ([PAUSE_NODE, TIMED_PAUSE_NODE, LIMITS_NODE].includes(name) || (isDirectory && !shared.has(parent)))
       queues.add(parent)
@@ -86,6 +93,34 @@ export function findRecipeNodes(
   return nodes
 }
 
+/**
+ * The nodes that look like a queue's `groups` or `replies`. A program may use these names for its own queues or data, so the content
+ * decides: such a directory has no data, and no children besides the ephemeral ones of groups or calls.
+ */
+function findEphemeralDirectories(
+  paths: readonly string[],
+  { past, now }: RevertedTrees,
+  isContainer: (path: string) => boolean,
+): Set<string> {
+  const found = new Set<string>()
+  const others = new Set<string>()
+  for (const path of paths) {
+    const then = past.get(path)
+    const live = now.get(path)
+    if (EPHEMERAL_DIRECTORIES.has(baseName(path))) {
+      if (then?.data?.length || live?.data?.length) others.add(path)
+      else if (isContainer(path)) found.add(path)
+    }
+    const directory = parentPath(path)
+    const childName = EPHEMERAL_DIRECTORIES.get(baseName(directory))
+    if (childName === undefined || baseName(path) === PIN_NAME) continue
+    const isLasting = (then !== undefined && then.kind !== 'ephemeral') || live?.stat.ephemeralOwner === 0n
+    if (isLasting || !childName.test(baseName(path))) others.add(directory)
+    else found.add(directory)
+  }
+  return found.difference(others)
+}
+
 export function jobNodeAt(path: string, { past, now }: RevertedTrees): JobNode | null {
   const directory = parentPath(path)
   const name = baseName(directory) === ENTRIES_DIRECTORY ? layouts.parseJobName(baseName(path)) : null
@@ -96,17 +131,22 @@ export function jobNodeAt(path: string, { past, now }: RevertedTrees): JobNode |
   // An ordinary queue may be called `failed`, too.
   const isFailed = baseName(holder) === DEAD_LETTER_DIRECTORY && (formerName !== null || QUEUE_DIRECTORIES.some(exists))
   const queue = isFailed ? parentPath(holder) : holder
-  // `runNow` can change the rank.
-  const identity = childPath(queue, layouts.withRank(formerName ?? name.firstName, 0))
-  return { queue, identity, isFailed, name }
+  return { queue, identity: identityOf(queue, formerName ?? name.firstName), isFailed, name }
 }
 
-/** The identity of the job whose reason of failure this node holds. Null for other nodes. */
+/** `runNow` can change a job's rank, and a requeue gives a job of a group a new sequence number. */
+function identityOf(queue: string, firstName: string): string {
+  const name = layouts.withRank(firstName, 0)
+  const hasGroup = name.includes('=job-') && layouts.parseJobName(name)?.group != null
+  return childPath(queue, hasGroup ? name.replace(/-+\d+$/, '') : name)
+}
+
+/** The identity of the job whose last error or reason of failure this node holds. Null for other nodes. */
 export function jobOfReason(path: string): string | null {
   const directory = parentPath(path)
   if (!directory.endsWith(`/${DEAD_LETTER_DIRECTORY}/reasons`)) return null
   const queue = parentPath(parentPath(directory))
-  return childPath(queue, layouts.withRank(baseName(path), 0))
+  return identityOf(queue, baseName(path))
 }
 
 /** What a job shares with one that stands for it: its id, which a copy or a move keeps, and its deduplication key. */

@@ -15,7 +15,7 @@ import {
   sequenceCounterAfterChild,
   sequenceCounterOf,
 } from '../subtree/sequence-counters.ts'
-import { QUEUE_DIRECTORIES } from './recipe-nodes.ts'
+import { EPHEMERAL_DIRECTORIES, QUEUE_DIRECTORIES } from './recipe-nodes.ts'
 import type { RevertPlan } from './revert-plan.ts'
 import { prunedPaths, type RevertRequest, type RevertSource, withoutHistoryWarnings } from './revert-source.ts'
 
@@ -49,7 +49,11 @@ export async function requiredSequenceCounters(
     const hasSurvived = source.successor === null && now.get(path)?.stat.czxid === stat.czxid
     lives.set(path, { added: 0, floor: 0, isDeleted: false, isSequential: false, hasSurvived })
   }
-  const queueDirectories = [...spared].filter((path) => QUEUE_DIRECTORIES.includes(baseName(path)))
+  // A whole queue may be called `groups` or `replies`, and the counters below it matter.
+  const lastingParents = new Set(lasting.map(([path]) => parentPath(path)))
+  const isQueueDirectory = (path: string): boolean =>
+    QUEUE_DIRECTORIES.includes(baseName(path)) || (EPHEMERAL_DIRECTORIES.has(baseName(path)) && !lastingParents.has(path))
+  const queueDirectories = [...spared].filter(isQueueDirectory)
   const filter = { pruned: prunedPaths(request.scope, queueDirectories), jobs: 'names' } as const
   const isComplete = await readLaterHistories(source, lives, request, filter).catch((error: unknown) => {
     if (!(error instanceof CommandError)) throw error

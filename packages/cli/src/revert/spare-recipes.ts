@@ -220,7 +220,7 @@ function findReplacements(
 
 /** The paths of the past jobs that were deleted before they had finished, or may have been. See `SparedRecipes`. */
 interface DeletedJobs {
-  /** Includes the reasons of failed jobs, and all ancestors. */
+  /** Includes the jobs' last errors and reasons of failure, and all ancestors. */
   readonly returning: ReadonlySet<string>
   readonly replaced: ReadonlySet<string>
   readonly displaced: readonly string[]

@@ -18,11 +18,11 @@ import { type JobListChoice, routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { bytesOfBase64, textOfBytes } from '../text/node-data.ts'
 import { bytesText, countText, durationText, timeText } from '../text/quantities.ts'
+import { GroupFilter, GroupLink, JobGroup } from './job-groups.tsx'
 import { ago, Head, HIDDEN, knownCount, NodeLink, Session, useAddresses } from './recipe-parts.tsx'
 
 const PAYLOAD_CHARACTERS_MAX = 200
 const LISTS = [
-  [null, 'Overview'],
   ['waiting', 'Waiting'],
   ['delayed', 'Delayed'],
   ['running', 'Running'],
@@ -40,10 +40,13 @@ interface QueueViewProps extends CommandTarget {
 
 export function QueueView({ queue, page, nowMs, choice, connectOptions }: QueueViewProps): JSX.Element {
   const { path, waiting, running, delayed, failed, total, oldestAgeMs, isPaused, pausedAtMs, pausedUntilMs, limits } = queue
-  const { state = null, cursors = [] } = choice ?? {}
+  const { state = null, group, cursors = [] } = choice ?? {}
   // The choice is part of the URL, so that Back returns to it from a job.
   const choose = (chosen: typeof state, after: readonly string[]): void =>
-    location.assign(routeHash({ page: 'tree', path, ...(chosen && { jobs: { state: chosen, cursors: after } }) }))
+    location.assign(routeHash({ page: 'tree', path, ...(chosen && { jobs: { state: chosen, group, cursors: after } }) }))
+  // The overview covers the whole queue, so a group has the list of its unfinished jobs in that place.
+  const firstList = group === undefined ? ([null, 'Overview'] as const) : (['all', 'Unfinished'] as const)
+  const listOptions = [state === 'all' ? [] : `--${state}`, group === undefined ? [] : `--group=${shellQuote(group)}`].flat()
   const counts =
     waiting === null
       ? { 'In the queue': total, Running: running, Failed: failed }
@@ -92,7 +95,13 @@ export function QueueView({ queue, page, nowMs, choice, connectOptions }: QueueV
       )}
       {(failed ?? 0) > 0 && <Command purpose="retry the failed jobs" text={command('--requeue all')} />}
       <div class="job-lists">
-        <RadioGroup label="Jobs to list" options={LISTS} value={state} onChoose={(chosen) => choose(chosen, [])} />
+        <RadioGroup
+          label="Jobs to list"
+          options={[firstList, ...LISTS]}
+          value={state}
+          onChoose={(chosen) => choose(chosen, [])}
+        />
+        <GroupFilter key={group} queue={path} choice={choice} />
         {/* The buttons stay while a page loads, so that they keep the focus. */}
         {state !== null && (
           <p class="recipe-parts">
@@ -113,11 +122,15 @@ export function QueueView({ queue, page, nowMs, choice, connectOptions }: QueueV
       ) : page === null ? (
         <p class="nothing">These jobs are too many for this view, or an ACL hides them.</p>
       ) : (
-        <JobList page={page} nowMs={nowMs} isFirst={cursors.length === 0} />
+        <JobList queue={path} page={page} nowMs={nowMs} isFirst={cursors.length === 0} />
       )}
-      {state !== null && <Command purpose={`list the ${state} jobs`} text={command(`--${state}`)} />}
+      {state !== null && <Command purpose={`list the ${stateText(state)} jobs`} text={command(listOptions.join(' '))} />}
     </>
   )
+}
+
+function stateText(state: JobPageView['state']): string {
+  return state === 'all' ? 'unfinished' : state
 }
 
 function ahead(timeMs: number, nowMs: number): JSX.Element {
@@ -130,6 +143,7 @@ function Overview({ queue, nowMs }: { readonly queue: QueueState; readonly nowMs
   return (
     <>
       <JobTable
+        queue={queue.path}
         columns={['Running job', 'Worker', 'Started']}
         count={running}
         jobs={runningJobs}
@@ -137,6 +151,7 @@ function Overview({ queue, nowMs }: { readonly queue: QueueState; readonly nowMs
       />
       {runningJobs.length > 0 && <AbsentMembers absent={addresses?.absent ?? []} missing="connections" />}
       <JobTable
+        queue={queue.path}
         columns={['Failed job', 'Reason', 'Failed']}
         count={failed}
         jobs={failures}
@@ -174,6 +189,14 @@ export function FailedJob({
           <dt>Failed</dt>
           <dd>{failedAt}</dd>
         </div>
+        {failure.group !== undefined && (
+          <div>
+            <dt>Group</dt>
+            <dd>
+              <GroupLink queue={failure.queue} group={failure.group} />
+            </dd>
+          </div>
+        )}
         <div>
           <dt>Queue</dt>
           <dd>
@@ -186,17 +209,24 @@ export function FailedJob({
 }
 
 function JobList({
-  page: { state, jobs },
+  queue,
+  page: { state, jobs, next },
   nowMs,
   isFirst,
 }: {
+  readonly queue: string
   readonly page: JobPageView
   readonly nowMs: number
   readonly isFirst: boolean
 }): JSX.Element {
   const addresses = useAddresses(jobs)
-  if (jobs.length === 0) return <p class="nothing">{`No ${isFirst ? '' : 'more '}${state} jobs.`}</p>
+  if (jobs.length === 0 && next !== null) return <p class="nothing">None on this page. Next searches further.</p>
+  if (jobs.length === 0) return <p class="nothing">{`No ${isFirst ? '' : 'more '}${stateText(state)} jobs.`}</p>
+  const hasErrors = jobs.some(({ lastError }) => lastError !== undefined)
+  const errorsOf = ({ lastError }: JobView): JSX.Element[] =>
+    hasErrors ? [<EscapedText text={lastError ?? '–'} hasLines />] : []
   const columns = {
+    all: ['Job', 'Payload', 'State', 'First due'],
     waiting: ['Waiting job', 'Payload', 'Queued', 'First due'],
     delayed: ['Delayed job', 'Payload', 'Due', 'First due'],
     running: ['Running job', 'Payload', 'Worker', 'Started', 'First due'],
@@ -205,16 +235,19 @@ function JobList({
   const detailsOf = (job: JobView): JSX.Element[] => {
     if (job.failure !== undefined) return failureCells(job.failure, nowMs)
     const firstDue = job.firstDueMs !== null && job.firstDueMs > nowMs ? ahead(job.firstDueMs, nowMs) : ago(job.firstDueMs, nowMs)
+    if (state === 'all')
+      return [job.state === 'delayed' ? <>due {ahead(job.dueMs, nowMs)}</> : <span>{job.state}</span>, firstDue]
     if (state === 'running') return [<Worker job={job} addresses={addresses} />, ago(job.startedAtMs, nowMs), firstDue]
     return [state === 'waiting' ? ago(job.queuedAtMs, nowMs) : ahead(job.dueMs, nowMs), firstDue]
   }
   return (
     <>
       <JobTable
-        columns={columns[state]}
+        queue={queue}
+        columns={hasErrors ? [...columns[state], 'Last error'] : columns[state]}
         count={null}
         jobs={jobs}
-        cellsOf={(job) => [<Payload payload={job.payload} />, ...detailsOf(job)]}
+        cellsOf={(job) => [<Payload payload={job.payload} />, ...detailsOf(job), ...errorsOf(job)]}
       />
       {state === 'running' && <AbsentMembers absent={addresses?.absent ?? []} missing="connections" />}
     </>
@@ -266,6 +299,7 @@ function Command({ purpose, text }: { readonly purpose: string; readonly text: s
 }
 
 interface JobTableProps<Job> {
+  readonly queue: string
   readonly columns: readonly string[]
   /** The total number of jobs, including those that are not listed. */
   readonly count: number | null
@@ -273,7 +307,8 @@ interface JobTableProps<Job> {
   readonly cellsOf: (job: Job) => readonly JSX.Element[]
 }
 
-function JobTable<Job extends { readonly id: string; readonly path: string }>({
+function JobTable<Job extends Pick<JobView, 'id' | 'path' | 'group' | 'heldBackBy'>>({
+  queue,
   columns,
   count,
   jobs,
@@ -291,6 +326,7 @@ function JobTable<Job extends { readonly id: string; readonly path: string }>({
                 <code>
                   <NodeLink path={job.path} text={job.id} />
                 </code>
+                <JobGroup queue={queue} job={job} />
               </th>
               {cellsOf(job).map((cell, index) => (
                 <td key={index} data-label={columns[index + 1]}>

@@ -45,7 +45,7 @@ interface RecipeViewProps {
 export function RecipeView({ path, jobs, childCount }: RecipeViewProps): JSX.Element | null {
   const [wasRecipe, setWasRecipe] = useState(false)
   const after = jobs?.cursors.at(-1) ?? ''
-  const query = jobs === undefined ? { path } : { path, jobs: jobs.state, after }
+  const query = jobs === undefined ? { path } : { path, jobs: jobs.state, after, group: jobs.group ?? '' }
   const { reply, error } = useQuery<RecipeReply & CommandTarget>(
     'recipe',
     query,
@@ -65,7 +65,7 @@ export function RecipeView({ path, jobs, childCount }: RecipeViewProps): JSX.Ele
     return childCount > 0 ? <RecipesBelow path={path} /> : null
   }
   // The previous reply stays until the next one arrives, and may be for another page.
-  const isChosen = reply.jobs?.state === jobs?.state && reply.jobs?.after === after
+  const isChosen = reply.jobs?.state === jobs?.state && reply.jobs?.after === after && reply.jobs.group === jobs?.group
   const title = titleOf(recipe)
   return (
     <section class="panel recipe" aria-label={title}>

@@ -56,7 +56,10 @@ export interface QueueReading {
 }
 
 export interface JobPageRequest {
-  readonly state: 'waiting' | 'delayed' | 'running' | 'failed'
+  /** `all` leaves out the failed jobs. */
+  readonly state: JobState | 'all' | 'failed'
+  /** Lists only the jobs of this group, in its order. */
+  readonly group?: string | undefined
   /** The last job of the previous page, which need not exist any more. */
   readonly after: layouts.JobName | null
 }
@@ -71,11 +74,16 @@ export interface JobPage {
 
 /** The fields of the claim are null unless the job runs. */
 export interface PagedJob extends RunningJob {
+  readonly state: JobState | 'failed'
   /** When the job was put, or put back by a retry. Null if the job has failed or may not be read. */
   readonly queuedAtMs: number | null
   /** Null like `queuedAtMs`. */
   readonly firstDueMs: number | null
   readonly dueMs: number
+  /** The first job of its group, if that is another one. */
+  readonly heldBackBy?: { readonly id: string; readonly path: string }
+  /** The error of its last attempt, if the job was retried, and both may be read. */
+  readonly lastError?: string
   /** Only for a failed job. */
   readonly failure?: JobFailure
 }
@@ -88,6 +96,7 @@ export interface RunningJob {
   readonly startedAtMs: number | null
   /** The `name` of the worker's client, if the claim has one. */
   readonly workerName?: string
+  readonly group?: string
 }
 
 export interface JobFailure {
@@ -97,6 +106,7 @@ export interface JobFailure {
   readonly failedAtMs: number | null
   /** Why the job failed. Null if no reason was stored, or it is unreadable. */
   readonly reason: string | null
+  readonly group?: string
 }
 
 /** The maximum number of job claims to read when looking for the oldest. Each needs a read, because only its Stat shows its age. */
@@ -106,6 +116,8 @@ const CLAIM_MARK_LENGTH = 37
 const INVALID_TEXT_LENGTH_MAX = 200
 /** How many jobs of a directory `failed` are searched for one that has failed. */
 const FAILED_SAMPLE_JOBS = 32
+/** How many failed jobs one page searches for those of a group. The index of failed jobs does not know their groups. */
+const FAILED_SEARCHED_MAX = 5000
 const SETTING_NODES = [layouts.PAUSE_NODE, layouts.TIMED_PAUSE_NODE, layouts.LIMITS_NODE]
 const QUEUE_PARTS = new Set([
   layouts.ENTRIES_DIRECTORY,
@@ -119,7 +131,10 @@ const QUEUE_PARTS = new Set([
 ])
 const REASONS_DIRECTORY = 'reasons'
 
-/** Whether a queue has children of this name. */
+/**
+ * Whether a queue has children of this name. It leaves out `groups` and `replies`, which can also be the names of a program's own queues
+ * or data, so a search must look into them.
+ */
 export function isQueuePartName(name: string): boolean {
   return QUEUE_PARTS.has(name)
 }
@@ -239,45 +254,84 @@ export class QueueStateReader extends RecipeReader<QueueSource> {
     return hasBeenDue && ages.length > 0 ? Math.max(0, ...ages) : null
   }
 
-  private async page(queue: string, nowMs: number, { state, after }: JobPageRequest): Promise<JobPage | null> {
+  private async page(queue: string, nowMs: number, { state, after, group }: JobPageRequest): Promise<JobPage | null> {
+    if (state === 'failed') return await this.failedPage(queue, after, group)
     // One more job shows whether there is another page.
-    const count = this.listedMax + 1
-    const found =
-      state === 'failed'
-        ? await this.firstJobs(deadLettersOf(queue), 'all', count, after)
-        : await this.firstJobs(queue, state, count, after, nowMs)
+    const found = await this.firstJobs(queue, state, this.listedMax + 1, after, nowMs, group)
     if (found === null) return null
     const listed = found.slice(0, this.listedMax)
-    const jobs = await this.inWindows(listed, (job) =>
-      state === 'failed' ? this.pagedFailure(queue, job) : this.pagedJob(queue, job, state),
-    )
+    const heads = await this.headsOf(queue, listed)
+    const jobs = await this.inWindows(listed, (job) => this.pagedJob(queue, job, state, nowMs, heads.get(job.group)))
     const next = found.length > listed.length ? (listed.at(-1)?.name ?? null) : null
     return { state, jobs: jobs.filter((job) => job !== null), next }
   }
 
-  /** Null if the job is gone. */
-  private async pagedJob(queue: string, job: layouts.JobName, state: JobState): Promise<PagedJob | null> {
-    const described = state === 'running' ? await this.claimedJob(queue, job.name) : unclaimedJob(queue, job.name)
-    if (described === null) return null
+  /** With a group, a page that is not the last can be short or empty. */
+  private async failedPage(queue: string, after: layouts.JobName | null, group: string | undefined): Promise<JobPage | null> {
+    const searchedMax = group === undefined ? this.listedMax : FAILED_SEARCHED_MAX
+    const found = await this.firstJobs(deadLettersOf(queue), 'all', searchedMax + 1, after)
+    if (found === null) return null
+    const searched = found.slice(0, searchedMax)
+    const matches = await this.parsed(searched, (job) => (group === undefined || layouts.groupOf(job) === group ? job : null))
+    const listed = matches.slice(0, this.listedMax)
+    const jobs = await this.inWindows(listed, (job) => this.pagedFailure(queue, job))
+    const last = matches.length > listed.length ? listed.at(-1) : searched.at(-1)
+    const next = last === found.at(-1) ? null : (last?.name ?? null)
+    return { state: 'failed', jobs: jobs.filter((job) => job !== null), next }
+  }
+
+  /** The first job of each group of these jobs, by the `groupPrefix`. */
+  private async headsOf(queue: string, jobs: readonly layouts.JobName[]): Promise<Map<string | null, layouts.JobName>> {
+    const texts = [...new Set(jobs.flatMap(({ group }) => group ?? []))]
+    const found = texts.length === 0 ? null : await this.source.ask(queue, { kind: 'find', by: 'head', texts })
+    const heads = await this.parsed(found?.flat() ?? [], layouts.parseJobName)
+    return new Map(heads.map((head) => [head.group, head]))
+  }
+
+  /** Null if the job is gone, or no longer runs although running jobs are wanted. */
+  private async pagedJob(
+    queue: string,
+    job: layouts.JobName,
+    wanted: JobState | 'all',
+    nowMs: number,
+    head: layouts.JobName | undefined,
+  ): Promise<PagedJob | null> {
+    const claimed = wanted === 'running' || wanted === 'all' ? await this.claimedJob(queue, job) : null
+    if (wanted === 'running' && claimed === null) return null
+    const described = claimed ?? unclaimedJob(queue, job)
     const node = await this.source.node(described.path)
     if (node === null) return null
     const queuedAtMs = node === 'unreadable' ? null : node.ctimeMs
     const firstDueMs = queuedAtMs === null ? null : layouts.firstDueMs(job, queuedAtMs, true)
-    return { ...described, queuedAtMs, firstDueMs, dueMs: layouts.dueMs(job, true) }
+    const dueMs = layouts.dueMs(job, true)
+    const freeState = dueMs > nowMs ? 'delayed' : 'waiting'
+    const isHeldBack = claimed === null && head !== undefined && head.lastingId !== job.lastingId
+    // Hide the error of an unreadable job, because it may quote the job's data.
+    const mayShowError = job.attempts > 0 && node !== 'unreadable'
+    const error = mayShowError ? await this.facts(reasonPath(queue, job.firstName), DATA_BYTES_MAX) : null
+    return {
+      ...described,
+      state: claimed === null ? freeState : 'running',
+      queuedAtMs,
+      firstDueMs,
+      dueMs,
+      ...(isHeldBack && { heldBackBy: { id: jobIdOf(head.name), path: jobPath(queue, head.name) } }),
+      ...(error !== null && { lastError: error.text }),
+    }
   }
 
   /** Null if the job is gone. */
   private async pagedFailure(queue: string, job: layouts.JobName): Promise<PagedJob | null> {
     const failure = await this.failure(queue, job)
     if (failure === null) return null
-    const described = unclaimedJob(deadLettersOf(queue), job.name)
-    return { ...described, queuedAtMs: null, firstDueMs: null, dueMs: layouts.dueMs(job, true), failure }
+    const described = unclaimedJob(deadLettersOf(queue), job)
+    return { ...described, state: 'failed', queuedAtMs: null, firstDueMs: null, dueMs: layouts.dueMs(job, true), failure }
   }
 
   /** Null if the job has no claim. */
-  private async claimedJob(queue: string, name: string): Promise<RunningJob | null> {
-    const job = unclaimedJob(queue, name)
-    const path = childPath(queue, `${layouts.CLAIMS_DIRECTORY}/${name}`)
+  private async claimedJob(queue: string, jobName: layouts.JobName): Promise<RunningJob | null> {
+    const job = unclaimedJob(queue, jobName)
+    const path = childPath(queue, `${layouts.CLAIMS_DIRECTORY}/${jobName.name}`)
     const claim = await this.source.node(path, CLAIM_MARK_LENGTH + NAME_LENGTH_MAX)
     if (claim === null || claim === 'unreadable') return claim && job
     const { mark, workerName } = layouts.parseClaimText(claim.text)
@@ -289,7 +343,7 @@ export class QueueStateReader extends RecipeReader<QueueSource> {
   /** The jobs of a queue that have been running longest. */
   async runningJobs(queue: string): Promise<RunningJob[]> {
     const running = (await this.firstJobs(queue, 'running', CLAIMS_READ_MAX)) ?? []
-    const jobs = await this.inWindows(running, ({ name }) => this.claimedJob(queue, name))
+    const jobs = await this.inWindows(running, (job) => this.claimedJob(queue, job))
     const startOf = (job: RunningJob): number => job.startedAtMs ?? Number.MAX_SAFE_INTEGER
     const byAge = jobs.filter((job) => job !== null).sort((left, right) => startOf(left) - startOf(right))
     return byAge.slice(0, this.listedMax)
@@ -303,16 +357,15 @@ export class QueueStateReader extends RecipeReader<QueueSource> {
 
   /** Null if the job is gone. */
   private async failure(queue: string, job: layouts.JobName): Promise<JobFailure | null> {
-    const failed = deadLettersOf(queue)
     const id = jobIdOf(job.name)
-    const path = jobPath(failed, job.name)
+    const path = jobPath(deadLettersOf(queue), job.name)
     const node = await this.source.node(path)
     if (node === null) return null
     // Hide the failure reason of an unreadable job, because the reason may quote the job's data.
-    if (node === 'unreadable') return { id, path, failedAtMs: null, reason: null }
+    if (node === 'unreadable') return { id, path, failedAtMs: null, reason: null, ...groupFieldOf(job) }
     const name = layouts.nameBeforeFailure(job)
-    const reason = name === null ? null : await this.facts(`${failed}/${REASONS_DIRECTORY}/${name}`, DATA_BYTES_MAX)
-    return { id, path, failedAtMs: (reason ?? node).ctimeMs, reason: reason?.text ?? null }
+    const reason = name === null ? null : await this.facts(reasonPath(queue, name), DATA_BYTES_MAX)
+    return { id, path, failedAtMs: (reason ?? node).ctimeMs, reason: reason?.text ?? null, ...groupFieldOf(job) }
   }
 
   /** The first `count` jobs in a state. Only waiting and delayed jobs depend on `nowMs`. Null if the source has no answer. */
@@ -322,8 +375,10 @@ export class QueueStateReader extends RecipeReader<QueueSource> {
     count: number,
     after: layouts.JobName | null = null,
     nowMs = 0,
+    group?: string,
   ): Promise<layouts.JobName[] | null> {
-    const query = { kind: 'page', state, nowMs, isRankTime: true, zxid: null } as const
+    const prefix = group === undefined ? undefined : layouts.groupPrefix(group)
+    const query = { kind: 'page', state, nowMs, isRankTime: true, zxid: null, group: prefix } as const
     let names: string[] = []
     let cursor = after?.name ?? null
     for (;;) {
@@ -348,6 +403,16 @@ function jobPath(queue: string, name: string): string {
   return childPath(queue, `${layouts.ENTRIES_DIRECTORY}/${name}`)
 }
 
-function unclaimedJob(queue: string, name: string): RunningJob {
-  return { id: jobIdOf(name), path: jobPath(queue, name), session: null, startedAtMs: null }
+/** The node with a job's last error, which becomes its reason when it finally fails. */
+function reasonPath(queue: string, firstName: string): string {
+  return `${deadLettersOf(queue)}/${REASONS_DIRECTORY}/${firstName}`
+}
+
+function unclaimedJob(queue: string, job: layouts.JobName): RunningJob {
+  return { id: jobIdOf(job.name), path: jobPath(queue, job.name), session: null, startedAtMs: null, ...groupFieldOf(job) }
+}
+
+function groupFieldOf(job: layouts.JobName): Pick<RunningJob, 'group'> {
+  const group = layouts.groupOf(job)
+  return group === null ? {} : { group }
 }

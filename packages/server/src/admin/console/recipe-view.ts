@@ -70,7 +70,7 @@ export async function describeRecipe(
     ...queue.page,
     jobs: queue.page.jobs.map((job) => ({ ...job, payload: payloadOf(source.data(job.path)) })),
   }
-  const jobs = list && queue && { state: list.state, after: list.after?.name ?? '', page: page ?? null }
+  const jobs = list && queue && { state: list.state, after: list.after?.name ?? '', group: list.group, page: page ?? null }
   const service = recipe === null ? await describeService(path, names, source) : null
   const failure = await queues.failureAt(path)
   await source.checkAgain()

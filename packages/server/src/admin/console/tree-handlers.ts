@@ -89,11 +89,11 @@ function jobPageParameters(query: ApiCall['query']): JobPageRequest | undefined 
   const state = query.get('jobs')
   const name = query.get('after') ?? ''
   if (state === null) return undefined
-  if (state !== 'waiting' && state !== 'delayed' && state !== 'running' && state !== 'failed')
-    throw new Refused('bad request', 'The parameter jobs must be waiting, delayed, running or failed.')
+  if (state !== 'waiting' && state !== 'delayed' && state !== 'running' && state !== 'failed' && state !== 'all')
+    throw new Refused('bad request', 'The parameter jobs must be waiting, delayed, running, failed or all.')
   const after = parseJobName(name)
   if (after === null && name !== '') throw new Refused('bad request', "The parameter after must be the name of a job's node.")
-  return { state, after }
+  return { state, after, group: query.get('group') || undefined }
 }
 
 async function search(deps: ConsoleDeps, call: ApiCall, searches: { count: number }): Promise<SearchReply> {

@@ -14,7 +14,12 @@ export interface RecipeReply {
   /** Null if the node is not a recipe, or if no client holds it or waits. */
   readonly recipe: RecipeState | null
   /** Only for a queue, if the request named a state in `jobs`. `page` is null if the jobs are too many, or may not be listed. */
-  readonly jobs?: { readonly state: JobState; readonly after: string; readonly page: JobPageView | null }
+  readonly jobs?: {
+    readonly state: JobState
+    readonly after: string
+    readonly group?: string | undefined
+    readonly page: JobPageView | null
+  }
   /** Only if the node is no other recipe, and has instances of a service as children. */
   readonly service?: ServiceView
   /** Only if the node holds the failed jobs of a queue: the path of that queue. */

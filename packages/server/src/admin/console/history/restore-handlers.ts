@@ -116,7 +116,12 @@ function effectOf(path: string, data: Uint8Array | null, isDeleted: boolean): st
   const queue = parentPath(parent)
   if (baseName(queue) === DEAD_LETTER_DIRECTORY && nameBeforeFailure(entry) !== null)
     return `This brings back a failed job of the queue ${parentPath(queue)}, even if it has been requeued since.`
-  return `This brings back a job of the queue ${queue}. It runs again, even if it has finished, or still exists as a retry or a failed job.`
+  const sentences = [
+    `This brings back a job of the queue ${queue}. It runs again, even if it has finished, or still exists as a retry or a failed job.`,
+  ]
+  if (entry.group !== null) sentences.push('It takes its old place in its group, so later jobs of the group wait for it.')
+  if (entry.isCall) sentences.push('A caller that has had its reply gets no other.')
+  return sentences.join(' ')
 }
 
 /** Whether the node has had one ACL since before this version. That saves a search of the logs for the version's ACL. */
