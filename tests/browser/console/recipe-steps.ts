@@ -115,6 +115,23 @@ export async function recipes(stage: Stage): Promise<void> {
   )
   await stage.checkWidths('queues')
 
+  const orders = new DelayQueue(second, '/recipes/orders')
+  for (const group of [MARKUP, MARKUP, 'globex']) await orders.put('order', { delayMs: 0, group })
+  await (await orders.take()).retry({ delayMs: 3_600_000, reason: `no stock ${MARKUP}` })
+  const grouped = await view('orders?jobs=waiting', 'Queue')
+  await grouped
+    .getByRole('row', { name: /Held back by/ })
+    .getByRole('link', { name: /<img src=x/ })
+    .click()
+  await grouped.getByRole('row', { name: /due in .*no stock <img src=x/ }).waitFor()
+  assert.deepEqual([await grouped.locator('img').count(), await grouped.locator('tbody tr').count()], [0, 2])
+  await stage.checkWidths('queue-group')
+  await grouped.getByRole('searchbox', { name: 'Group' }).fill('globex')
+  await grouped.getByRole('button', { name: 'Filter' }).click()
+  await grouped.getByRole('row', { name: /Group globex/ }).waitFor()
+  await grouped.getByRole('link', { name: 'All groups' }).click()
+  await grouped.getByRole('group').getByText('Overview').waitFor()
+
   const registry = new ServiceRegistry(second, '/recipes/services')
   for (const address of ['10.0.0.7', MARKUP]) await registry.register('billing', { address, port: 8080, payload: null })
   const service = await view('services/billing', 'Service')

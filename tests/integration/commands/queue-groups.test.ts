@@ -174,7 +174,7 @@ test('mv keeps the order of a group and its last error', async () => {
   await using producer = await connect(`127.0.0.1:${stage.port}`)
   const { head, held } = await holdBack(new FifoQueue(producer, '/app/orders'))
   await producer.close()
-  expect(await stage.run('mv /app/orders /app/moved')).toMatchObject({ code: 0 })
+  expect(await stage.run('shell mv /app/orders /app/moved')).toMatchObject({ code: 0 })
   const later = jobIdOf(await new FifoQueue(stage.zk, '/app/moved').put('a3', { group: GROUP }))
   const { jobs } = await stage.json(`queue /app/moved --group ${GROUP}`)
   expect(jobs).toMatchObject([{ id: head, lastError: ERROR }, { id: held }, { id: later, heldBackBy: head }])
@@ -184,14 +184,15 @@ test("the console warns that a restored job holds its group back, and restores n
   await using stage = await start()
   const path = (await stage.orders.put('a1', { group: 'a' })) ?? ''
   const taken = await stage.orders.take()
-  const queryOf = async (node: string) => ({ path: node, zxid: String((await stage.zk.exists(node))?.czxid), part: '0' })
+  const queryOf = async (node: string) => ({ path: node, zxid: String((await stage.zk.exists(node))?.czxid) })
   const job = await queryOf(path)
   const group = await queryOf('/app/orders/groups/group=a=')
   await taken.acknowledge()
-  const parts = ['0', '1', '2', '3', '4']
+  // A version is named by its operation's place in the transaction, which is the recipe's affair.
+  const parts = ['0', '1', '2', '3', '4', '5']
   const previews = async (query: typeof job) => {
     const previewOf = (part: string) => stage.visitor.read<RestorationReply>('restoration', { ...query, part })
-    return (await Promise.all(parts.map((part) => previewOf(part).then(({ effect }) => effect, String)))).join('\n')
+    return JSON.stringify(await Promise.all(parts.map(previewOf)))
   }
   expect(await previews(job)).toContain('later jobs of the group wait for it')
   expect(await previews(group)).toContain('was ephemeral')

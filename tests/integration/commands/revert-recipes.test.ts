@@ -108,6 +108,11 @@ async function putGroupAndCall(queue: FifoQueue): Promise<{ readonly outcome: Pr
   return { outcome }
 }
 
+/** The servers may remove an empty directory at any time, so this does not list it. */
+async function nodesIn(zk: ZooKeeper, directory: string): Promise<string[]> {
+  return [...(await readLiveSubtree(zk, '/app', {})).keys()].filter((path) => path.includes(`/${directory}/`))
+}
+
 async function errorsOf(queue: FifoQueue): Promise<(string | null)[]> {
   return (await Array.fromAsync(queue.jobs('delayed'))).map(({ lastError }) => lastError)
 }
@@ -124,7 +129,7 @@ test.each(['--empty', '--cancel'])(
     expect((await stage.run(['queue', queue.path, ...words])).out).toBe('3 jobs cancelled\n')
     expect(await outcome).toBeInstanceOf(Error)
     expect(await stage.run(stage.argsOf('/app', to))).toMatchObject({ code: 0, effects: [], advice: '--include /app/orders' })
-    expect([await queue.size(), await stage.zk.children('/app/orders/failed/reasons')]).toEqual([0, []])
+    expect([await queue.size(), await nodesIn(stage.zk, 'reasons')]).toEqual([0, []])
     const { code, effects } = await stage.run(stage.argsOf(queue.path, to))
     expect([code, ...effects]).toEqual([0, 'brings back 3 finished or cancelled jobs of /app/orders'])
     expect([await jobsOf(stage.zk, queue.path), await errorsOf(queue)]).toEqual([jobs, ['no stock']])
@@ -133,7 +138,7 @@ test.each(['--empty', '--cancel'])(
   },
 )
 
-test('a deleted queue comes back with its last errors, and without the nodes of groups and replies', async () => {
+test('a deleted queue comes back with its last errors, and without the nodes of its groups', async () => {
   await using stage = await start()
   const queue = new FifoQueue(stage.zk, '/app/orders')
   await queue.put('b1', { group: 'b' })
@@ -144,7 +149,7 @@ test('a deleted queue comes back with its last errors, and without the nodes of 
   await stage.zk.delete(queue.path, { recursive: true })
   const { code, effects } = await stage.run(stage.argsOf('/app', to))
   expect([code, ...effects]).toEqual([0, 'brings back 2 deleted jobs of /app/orders'])
-  expect([await errorsOf(queue), await stage.zk.children('/app/orders/groups')]).toEqual([['no stock'], []])
+  expect([await errorsOf(queue), await nodesIn(stage.zk, 'groups')]).toEqual([['no stock'], []])
 })
 
 test('a requeued job of a group is the same job, although it has a new number', async () => {
@@ -179,9 +184,8 @@ test("a revert spares a queue's groups and replies, and reverts a program's own 
   await putGroupAndCall(orders)
   const { code, out, advice } = await stage.run(stage.argsOf('/app', to))
   expect([code, advice]).toEqual([0, '--include /app/mails/replies'])
-  expect(out).not.toMatch(/orders\/(groups|replies|failed)/)
+  expect(out.match(/(?<=^[-+~] )\S+/gm)).toEqual(['/app/config', ...settings].sort())
   for (const path of settings) expect(Buffer.from((await zk.get(path)).data).toString()).toBe('good')
-  expect(await zk.children(orders.path)).toEqual(expect.arrayContaining(['groups', 'replies']))
   expect([await replies.size(), await orders.size(), await errorsOf(orders)]).toEqual([2, 3, ['no stock']])
 })
 
