@@ -7,6 +7,8 @@ import { buildIfStale } from './build/current.ts'
 interface Benchmark {
   readonly subject: string
   readonly program: string
+  /** The simulator reaches into the libraries, so it needs their sources instead of the bundles. */
+  readonly isSimulated?: boolean
 }
 
 const ROOT = fileURLToPath(new URL('../', import.meta.url))
@@ -20,6 +22,11 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   cost: { subject: 'the processor time of two builds for an operation', program: inPackage('cost') },
   etcd: { subject: "linearizable reads, beside etcd's", program: inPackage('etcd/main') },
   failover: { subject: 'what clients notice of a change of leader', program: inPackage('failover/main') },
+  fleet: {
+    subject: "many small workers on Apache's servers, simulated",
+    program: `${ROOT}tests/simulated/jobs/measure-fleet.ts`,
+    isSimulated: true,
+  },
   history: { subject: 'queries of a long history', program: inPackage('history') },
   large: { subject: 'large trees and many clients', program: inPackage('large/main') },
   // This one shares its ensembles with the fault suites.
@@ -31,6 +38,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   scale: { subject: 'reads with more servers', program: inPackage('scale') },
   standstill: { subject: 'the longest stall of the main thread', program: inPackage('standstill/main') },
   testing: { subject: 'how soon tskeeper/testing has a server ready', program: inPackage('testing') },
+  threads: { subject: "the main thread's time for a read over TLS, with and without I/O threads", program: inPackage('threads') },
 }
 
 const USAGE = `usage: npm run bench -- NAME [options]
@@ -45,7 +53,8 @@ const [name = '--help', ...options] = process.argv.slice(2)
 const benchmark = Object.hasOwn(BENCHMARKS, name) ? BENCHMARKS[name] : undefined
 if (benchmark !== undefined) {
   buildIfStale()
-  const words = ['--import', SHIPPED_LIBRARIES, benchmark.program, ...options]
+  const imports = benchmark.isSimulated ? [] : ['--import', SHIPPED_LIBRARIES]
+  const words = [...imports, benchmark.program, ...options]
   process.exitCode = spawnSync(process.execPath, words, { stdio: 'inherit' }).status ?? 1
 } else if (name === '--help') {
   console.log(USAGE)

@@ -9,6 +9,8 @@ export interface MeasuredLoad {
   /** The number of processors that the server kept busy. */
   readonly serverCores: number
   readonly cpuUsPerOperation: number
+  /** The part of it that the servers' main threads used. */
+  readonly mainThreadUsPerOperation: number
   readonly rssMb: number
   /** The number of processors that other programs kept busy: the noise of this measurement. */
   readonly foreignCores: number
@@ -33,6 +35,7 @@ export async function measureLoad(server: ServerUnderLoad, argv: readonly string
     report,
     serverCores: use.cpuS / seconds,
     cpuUsPerOperation: (use.cpuS * 1e6) / Math.max(operations, 1),
+    mainThreadUsPerOperation: (use.mainThreadCpuS * 1e6) / Math.max(operations, 1),
     rssMb: use.rssMb,
     foreignCores: Math.max(0, (use.machineCpuS - use.cpuS - generator.cpuS) / seconds),
   }

@@ -5,6 +5,8 @@ import { type MeasuredInterval, monotonicMs } from '../load/generator-usage.ts'
 /** The resources that groups of processes used in an interval, and those of the whole machine. */
 export interface ResourceUse {
   readonly cpuS: number
+  /** The part of `cpuS` that the processes' main threads used. */
+  readonly mainThreadCpuS: number
   /** Resident memory at the end of the interval. */
   readonly rssMb: number
   /** Processor time of all programs on the machine. */
@@ -14,6 +16,7 @@ export interface ResourceUse {
 interface Sample {
   readonly atMs: number
   readonly cpuS: number
+  readonly mainThreadCpuS: number
   readonly rssMb: number
   readonly machineCpuS: number
 }
@@ -51,7 +54,12 @@ export class ProcessSampler {
   between(interval: MeasuredInterval): ResourceUse {
     const begin = this.at(interval.beginMs)
     const end = this.at(interval.endMs)
-    return { cpuS: end.cpuS - begin.cpuS, rssMb: end.rssMb, machineCpuS: end.machineCpuS - begin.machineCpuS }
+    return {
+      cpuS: end.cpuS - begin.cpuS,
+      mainThreadCpuS: end.mainThreadCpuS - begin.mainThreadCpuS,
+      rssMb: end.rssMb,
+      machineCpuS: end.machineCpuS - begin.machineCpuS,
+    }
   }
 
   private at(atMs: number): Sample {
@@ -66,8 +74,6 @@ export class ProcessSampler {
 
 /** The processor time that the processes have used so far, in seconds. */
 export function processorSecondsOf(ids: readonly number[]): number {
-  const ticksOf = (fields: readonly string[] | null): number =>
-    fields === null ? 0 : Number(fields[STAT_USER_TICKS]) + Number(fields[STAT_SYSTEM_TICKS])
   return ids.reduce((sum, id) => sum + ticksOf(readProcessFields(String(id))), 0) / ticksPerS
 }
 
@@ -90,6 +96,10 @@ export function proportionalSetSizeMb(groups: readonly number[]): number | null 
   return (kib * 1024) / BYTES_PER_MB
 }
 
+function ticksOf(fields: readonly string[] | null): number {
+  return fields === null ? 0 : Number(fields[STAT_USER_TICKS]) + Number(fields[STAT_SYSTEM_TICKS])
+}
+
 function interpolate(before: Sample, after: Sample, atMs: number): Sample {
   const span = after.atMs - before.atMs
   const share = span > 0 ? (atMs - before.atMs) / span : 0
@@ -97,6 +107,7 @@ function interpolate(before: Sample, after: Sample, atMs: number): Sample {
   return {
     atMs,
     cpuS: between(before.cpuS, after.cpuS),
+    mainThreadCpuS: between(before.mainThreadCpuS, after.mainThreadCpuS),
     rssMb: after.rssMb,
     machineCpuS: between(before.machineCpuS, after.machineCpuS),
   }
@@ -114,16 +125,19 @@ function readTicksPerS(): number {
 }
 
 function takeSample(groups: readonly number[]): Sample {
-  if (!hasProc) return { atMs: monotonicMs(), cpuS: 0, rssMb: 0, machineCpuS: 0 }
+  if (!hasProc) return { atMs: monotonicMs(), cpuS: 0, mainThreadCpuS: 0, rssMb: 0, machineCpuS: 0 }
   let ticks = 0
+  let mainThreadTicks = 0
   let pages = 0
-  for (const { fields } of processesOf(groups)) {
-    ticks += Number(fields[STAT_USER_TICKS]) + Number(fields[STAT_SYSTEM_TICKS])
+  for (const { id, fields } of processesOf(groups)) {
+    ticks += ticksOf(fields)
+    mainThreadTicks += ticksOf(readProcessFields(`${id}/task/${id}`))
     pages += Number(fields[STAT_RSS_PAGES])
   }
   return {
     atMs: monotonicMs(),
     cpuS: ticks / ticksPerS,
+    mainThreadCpuS: mainThreadTicks / ticksPerS,
     rssMb: (pages * PAGE_BYTES) / BYTES_PER_MB,
     machineCpuS: machineCpuSeconds(),
   }

@@ -27,6 +27,8 @@ export type WorkloadName = keyof typeof WORKLOADS
 export interface LoadOptions extends LoadLoopOptions {
   /** The servers. The sessions use them in turn; the first one prepares and checks the run. */
   readonly servers: readonly ServerAddress[]
+  /** The PEM file with the certificates to trust; null connects without TLS. */
+  readonly tlsCaPath: string | null
   readonly workload: WorkloadName
   readonly connections: number
   readonly payloadBytes: number
@@ -61,6 +63,7 @@ ${workloads.join('\n')}
 
 Options:
   --server HOST:PORT,...  the servers that the sessions are spread over (127.0.0.1:2181)
+  --tls-ca FILE           connects with TLS, and trusts the certificates in this PEM file
   --connections N         sessions (1)
   --window N              operations outstanding on each (1)
   --payload BYTES         node data: 0, or 16 and more (1024)
@@ -102,6 +105,7 @@ export function parseLoadOptions(argv: readonly string[]): LoadOptions {
     throw new UsageError(`--root ${root}: an absolute path in ASCII is expected`)
   return {
     servers: textOption(values, 'server', '127.0.0.1:2181').split(',').map(parseAddress),
+    tlsCaPath: textOption(values, 'tls-ca', null),
     workload,
     connections: numberOption(values, 'connections', 1, integerAtLeast(1)),
     window: numberOption(values, 'window', 1, integerAtLeast(1)),
@@ -133,6 +137,7 @@ function parse(argv: readonly string[]): { values: Record<string, string | boole
       args: [...argv],
       options: {
         server: text,
+        'tls-ca': text,
         workload: text,
         connections: text,
         window: text,

@@ -1,8 +1,10 @@
+import { readFileSync } from 'node:fs'
 import { UsageError } from '@tskeeper/harness/command-line'
 import { asError } from '@tskeeper/protocol/basics'
 import { loadGeneratorHelpText, parseLoadOptions } from './load-options.ts'
 import { formatLoadReport, runLoad } from './load-run.ts'
 import { SocketTransport } from './socket-transport.ts'
+import { TlsTransport } from './tls-transport.ts'
 import { Violation } from './violation.ts'
 
 const EXIT_USAGE = 1
@@ -18,7 +20,9 @@ async function main(): Promise<void> {
     return
   }
   const options = parseLoadOptions(argv)
-  const result = await runLoad(options, new SocketTransport(options.servers))
+  const { servers, tlsCaPath } = options
+  const transport = tlsCaPath === null ? new SocketTransport(servers) : new TlsTransport(servers, readFileSync(tlsCaPath, 'utf8'))
+  const result = await runLoad(options, transport)
   console.log(JSON.stringify(result))
   if (!options.isQuiet) console.error(formatLoadReport(result))
 }

@@ -12,19 +12,22 @@ const POLL_INTERVAL_MS = 100
 export const TIMEOUT_MS = 600_000
 
 export class CheckedQueue {
-  readonly ledger: JobLedger = new JobLedger()
+  readonly ledger: JobLedger
   readonly workers: readonly ClientProcess<'worker'>[]
   private readonly client: QueueClient
   private nextNumber = 0
 
-  private constructor(client: QueueClient, workers: readonly ClientProcess<'worker'>[]) {
+  private constructor(client: QueueClient, workers: readonly ClientProcess<'worker'>[], ledger: JobLedger) {
+    this.ledger = ledger
     this.client = client
     this.workers = workers
   }
 
   /** The client and the workers end with `stack`. */
   static async open(stack: AsyncDisposableStack, address: QueueAddress, workerCount: number): Promise<CheckedQueue> {
-    return new CheckedQueue(stack.use(await openQueue(address)), await startClients(stack, workerCount, 'worker', address))
+    const client = stack.use(await openQueue(address))
+    const workers = await startClients(stack, workerCount, 'worker', address)
+    return new CheckedQueue(client, workers, new JobLedger(address.groupOf))
   }
 
   /** Reserves `count` consecutive job numbers, and returns the first. */
@@ -49,7 +52,8 @@ export class CheckedQueue {
   }
 
   async stopWorkers(): Promise<void> {
-    for (const jobs of await Promise.all(this.workers.map((worker) => worker.call('stop')))) this.ledger.recordRuns(jobs)
+    const jobsOfWorkers = await Promise.all(this.workers.map((worker) => worker.call('stop')))
+    this.ledger.recordRuns(jobsOfWorkers.flat())
   }
 
   /** Calls `isDone` at each report of progress, with the jobs that each worker has reported since this call. */
@@ -71,6 +75,11 @@ export class CheckedQueue {
     } finally {
       for (const worker of this.workers) worker.onProgress = () => {}
     }
+  }
+
+  /** Checks that the queue has as many jobs as have not run. It replaces `drain` where that would take longer than the measurement. */
+  async countRest(): Promise<void> {
+    this.ledger.checkComplete(await this.client.size())
   }
 
   /** Runs the remaining jobs, because only an empty queue shows that none was lost. */

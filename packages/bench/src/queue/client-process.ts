@@ -3,13 +3,23 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { contender } from '../bulk/contender.ts'
+import { answerer, caller } from './call-roles.ts'
 import { probe, producer, worker } from './client-roles.ts'
 
-const CLIENT_ROLES: { worker: typeof worker; producer: typeof producer; probe: typeof probe; contender: typeof contender } = {
+const CLIENT_ROLES: {
+  worker: typeof worker
+  producer: typeof producer
+  probe: typeof probe
+  contender: typeof contender
+  caller: typeof caller
+  answerer: typeof answerer
+} = {
   worker,
   producer,
   probe,
   contender,
+  caller,
+  answerer,
 }
 
 type Role = keyof typeof CLIENT_ROLES

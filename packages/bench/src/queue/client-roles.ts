@@ -26,7 +26,8 @@ export async function worker(address: QueueAddress): Promise<Worker> {
   let working = Promise.resolve()
   return {
     start(handlerMs) {
-      ;[stop, jobs] = [new AbortController(), []]
+      stop = new AbortController()
+      jobs = []
       const onJob = (job: JobRecord): void => void (jobs.push(job) % REPORTED_JOBS === 0 && process.send?.('progress'))
       working = queue.work(onJob, handlerMs, stop.signal)
     },

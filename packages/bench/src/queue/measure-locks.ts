@@ -1,10 +1,10 @@
-// The benchmark's rows for locks. Both libraries run in this process and take turns, so that they meet the same load.
+// The benchmark's rows for locks. All libraries run in this process and take turns, so that they meet the same load.
 
 import { createRequire } from 'node:module'
-import { join, resolve } from 'node:path'
+import { basename, join, resolve } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { connect, type ZooKeeper } from '@tskeeper/client'
-import { Lock } from '@tskeeper/recipes'
+import * as client from '@tskeeper/client'
+import * as recipes from '@tskeeper/recipes'
 import { processorSecondsOf } from '../compare/process-sampler.ts'
 import { formatMedianAndRange, medianAndRangeOf, summarizeRatios } from '../compare/statistics.ts'
 
@@ -14,6 +14,9 @@ const DEADLINE_MS = 10_000
 const VALUE = 'x'.repeat(100)
 
 interface Library {
+  readonly label: string
+  /** Redis's lock has no line: its waiters poll. */
+  readonly hasLine: boolean
   readonly serverIds: readonly number[]
   set(name: string): Promise<unknown>
   /**
@@ -27,7 +30,6 @@ interface Row {
   readonly title: string
   readonly loops: number
   readonly step: (library: Library, loop: number) => Promise<unknown>
-  /** Redis's lock has no line: its waiters poll. */
   readonly isLine?: boolean
 }
 
@@ -69,29 +71,45 @@ interface Peer extends Server {
   readonly folder: string
 }
 
-export async function printLockRates({ port, groupIds }: Server, repeats: number, peer: Peer | null): Promise<void> {
-  await using zk = await connect(`127.0.0.1:${port}`)
-  await zk.put('/value', VALUE)
-  using redis = peer === null ? null : redisLibrary(peer)
-  const library = ourLibrary(zk, groupIds)
-  const heads = [
-    'a second',
-    'tskeeper',
-    'µs each',
-    ...(redis === null ? [] : ['Redis', 'µs each', 'speed ratio', 'by processor time']),
-  ]
+/** Another built checkout, and its running server. */
+interface OtherBuild {
+  readonly checkout: string
+  readonly server: Server
+}
+
+type Modules = Pick<typeof client, 'connect'> & Pick<typeof recipes, 'Lock'>
+
+export async function printLockRates(
+  server: Server,
+  repeats: number,
+  peer: Peer | null,
+  other: OtherBuild | null,
+): Promise<void> {
+  await using stack = new AsyncDisposableStack()
+  const library = await ourLibrary(stack, 'tskeeper', { ...client, ...recipes }, server)
+  const peers: Library[] = []
+  if (other !== null) peers.push(await ourLibrary(stack, basename(other.checkout), modulesOf(other.checkout), other.server))
+  if (peer !== null) peers.push(stack.use(redisLibrary(peer)))
+  const peerHeads = peers.flatMap(({ label }) => [label, 'µs each', 'speed ratio', 'by processor time'])
+  const heads = ['a second', library.label, 'µs each', ...peerHeads]
   console.log(`| ${heads.join(' | ')} |\n${'|---'.repeat(heads.length)}|`)
   for (const row of ROWS) {
     const ours: Run[] = []
-    const theirs: Run[] = []
+    const others = peers.filter(({ hasLine }) => hasLine || row.isLine !== true).map((each) => ({ each, runs: [] as Run[] }))
     for (let count = 0; count < WARM_UP_RUNS + repeats; count++) {
       ours.push(await run(row, library))
-      if (redis !== null && row.isLine !== true) theirs.push(await run(row, redis))
+      for (const { each, runs } of others) runs.push(await run(row, each))
     }
     const cells = [row.title, ...cellsOf(ours)]
-    if (theirs.length > 0) cells.push(...cellsOf(theirs), ratio(ours, theirs, 'rate'), ratio(theirs, ours, 'cpuUs'))
+    for (const { runs } of others) cells.push(...cellsOf(runs), ratio(ours, runs, 'rate'), ratio(runs, ours, 'cpuUs'))
     console.log(`| ${heads.map((_, index) => cells[index] ?? '').join(' | ')} |`)
   }
+}
+
+/** The libraries that a built checkout ships. */
+function modulesOf(checkout: string): Modules {
+  const load = createRequire(join(checkout, 'package.json'))
+  return { ...load('tskeeper'), ...load('tskeeper/recipes') }
 }
 
 /** The clock starts after as many steps as there are loops, and stops before the first loop ends. */
@@ -134,9 +152,18 @@ function cellsOf(runs: readonly Run[]): string[] {
   return [median(runs, 'rate'), median(runs, 'cpuUs')].map((figure) => Math.round(figure).toLocaleString('en'))
 }
 
-function ourLibrary(zk: ZooKeeper, serverIds: readonly number[]): Library {
+async function ourLibrary(
+  stack: AsyncDisposableStack,
+  label: string,
+  { connect, Lock }: Modules,
+  { port, groupIds }: Server,
+): Promise<Library> {
+  const zk = stack.use(await connect(`127.0.0.1:${port}`))
+  await zk.put('/value', VALUE)
   return {
-    serverIds,
+    label,
+    hasLine: true,
+    serverIds: groupIds,
     set: (name) => zk.set(name, VALUE),
     async lock(name, work = nextTurn, isGuarded = false) {
       const lease = await new Lock(zk, name).acquire(isGuarded ? { deadlineMs: DEADLINE_MS } : undefined)
@@ -153,6 +180,8 @@ function redisLibrary({ port, groupIds, folder }: Peer): Library & Disposable {
   const { Mutex } = load('redis-semaphore')
   const redis = new Redis(port, '127.0.0.1')
   return {
+    label: 'Redis',
+    hasLine: false,
     serverIds: groupIds,
     set: (name) => redis.set(name, VALUE),
     async lock(name, work = nextTurn) {

@@ -11,12 +11,11 @@ import { mixedPayloadOf } from './job-ledger.ts'
 import type { QueueAddress } from './queue-client.ts'
 import { requestCountOf } from './servers.ts'
 
-/** The measured jobs of one run. */
-const RUN_JOBS = 10_000
 /** The jobs for each worker that precede the measured ones, and leave out its start. */
 const LEAD_JOBS = 400
-/** Keeps a measurement with dozens of workers near a minute. */
-const LEAD_JOBS_MAX = 10_000
+
+/** Empty jobs are too short to overlap, so a last run of groups has slower ones. It is not measured. */
+const OVERLAP_CHECK = { jobs: 1_000, handlerMs: 5 }
 
 const COLD_CONCURRENCY = 16
 /** The backlog for each second of new workers, which is more than they can run. */
@@ -26,6 +25,13 @@ const COLD_JOBS_PER_SECOND = 25_000
 export interface Side extends QueueAddress, Pick<ServerUnderLoad, 'groupIds'> {
   /** The name of its library in the tables. */
   readonly label: string
+}
+
+interface Sizes {
+  /** The jobs that wait below the measured ones. */
+  readonly backlog: number
+  /** The measured jobs of one run: a multiple of `REPORTED_JOBS`. */
+  readonly runJobs: number
 }
 
 interface Sample {
@@ -45,42 +51,64 @@ interface Run {
 interface Measurement {
   readonly queue: CheckedQueue
   readonly run: () => Promise<Run>
+  /** The check after the last run. By default, the queue is drained. */
+  readonly finish?: () => Promise<void>
 }
 
 /** Starts the client processes of one side. They end with `stack`. */
 export type Load = (stack: AsyncDisposableStack, side: Side) => Promise<Measurement>
 
-export function workerLoad(count: number, { backlog, handlerMs }: { backlog: number; handlerMs: number }): Load {
+export function workerLoad(count: number, { backlog, runJobs, handlerMs }: Sizes & { handlerMs: number }): Load {
   return async (stack, side) => {
     const queue = await CheckedQueue.open(stack, side, count)
     const ids = [...side.groupIds, ...queue.workers.map(({ pid }) => pid)]
-    const leadJobs = Math.min(count * LEAD_JOBS, LEAD_JOBS_MAX)
+    // The limit keeps a measurement with dozens of workers near a minute.
+    const leadJobs = Math.min(count * LEAD_JOBS, runJobs)
     const run = async (): Promise<Run> => {
       // The backlog must cover the jobs that the workers have run but not reported yet.
-      await queue.fillTo(Math.max(backlog, count * REPORTED_JOBS) + leadJobs + RUN_JOBS)
+      await queue.fillTo(Math.max(backlog, count * REPORTED_JOBS) + leadJobs + runJobs)
       let begin = sample(ids)
       let end = sample(ids)
       const finished = queue.untilProgress((jobCounts) => {
         const total = sum(jobCounts)
         if (total === leadJobs) begin = sample(ids)
-        if (total === leadJobs + RUN_JOBS) end = sample(ids)
-        return total === leadJobs + RUN_JOBS
+        if (total === leadJobs + runJobs) end = sample(ids)
+        return total === leadJobs + runJobs
       })
       const waitingBefore = queue.ledger.waitingCount
       const requestsBefore = await requestsOf(side)
       await Promise.all([finished, queue.startWorkers(handlerMs)])
       await queue.stopWorkers()
       const requests = ((await requestsOf(side)) - requestsBefore) / (waitingBefore - queue.ledger.waitingCount)
-      return runBetween(begin, end, RUN_JOBS, requests)
+      return runBetween(begin, end, runJobs, requests)
     }
     return { queue, run }
   }
 }
 
+/** Like `workerLoad`, for sides whose jobs may have groups. */
+export function groupLoad(count: number, options: Sizes & { handlerMs: number }): Load {
+  return async (stack, side) => {
+    const { queue, run } = await workerLoad(count, options)(stack, { ...side, notesTimes: true })
+    const finish = async (): Promise<void> => {
+      await queue.fillTo(options.backlog + OVERLAP_CHECK.jobs)
+      const finished = queue.untilProgress((jobCounts) => sum(jobCounts) >= OVERLAP_CHECK.jobs)
+      await Promise.all([finished, queue.startWorkers(OVERLAP_CHECK.handlerMs)])
+      await queue.stopWorkers()
+      await queue.countRest()
+    }
+    return { queue, run, finish }
+  }
+}
+
 /** Each run measures the first `seconds` of new worker processes, which have connected but have not compiled their code yet. */
-export function coldWorkerLoad(count: number, { backlog, seconds }: { backlog: number; seconds: number }): Load {
+export function coldWorkerLoad(count: number, { backlog, runJobs, seconds }: Sizes & { seconds: number }): Load {
   return async (stack, side) => {
     const queue = await CheckedQueue.open(stack, side, 1)
+    // Only the workers are to be new. So another worker first makes the servers index the queue and compile their code.
+    await queue.fillTo(backlog + 2 * runJobs, mixedPayloadOf)
+    await Promise.all([queue.untilProgress((jobCounts) => sum(jobCounts) >= 2 * runJobs), queue.startWorkers(0)])
+    await queue.stopWorkers()
     const run = async (): Promise<Run> => {
       await queue.fillTo(backlog + Math.ceil(seconds * COLD_JOBS_PER_SECOND), mixedPayloadOf)
       await using runStack = new AsyncDisposableStack()
@@ -93,21 +121,22 @@ export function coldWorkerLoad(count: number, { backlog, seconds }: { backlog: n
       const jobCount = sum(await Promise.all(workers.map((worker) => worker.call('jobCount'))))
       const end = sample(ids)
       for (const jobs of await Promise.all(workers.map((worker) => worker.call('stop')))) queue.ledger.recordRuns(jobs)
+      if (jobCount === 0) throw new Error('the workers have begun no job: raise --seconds')
       if (jobCount === waitingBefore) throw new Error('the workers have run out of jobs: raise --backlogs')
       const requests = ((await requestsOf(side)) - requestsBefore) / (waitingBefore - queue.ledger.waitingCount)
       return runBetween(begin, end, jobCount, requests)
     }
-    return { queue, run }
+    return { queue, run, finish: () => queue.countRest() }
   }
 }
 
 /** Between the runs, one worker shortens the queue to its backlog, and thereby checks the jobs. */
-export function producerLoad(count: number, { backlog, hasKeys }: { backlog: number; hasKeys: boolean }): Load {
+export function producerLoad(count: number, { backlog, runJobs, hasKeys }: Sizes & { hasKeys: boolean }): Load {
   return async (stack, side) => {
     const queue = await CheckedQueue.open(stack, side, 1)
     const producers = await startClients(stack, count, 'producer', side)
     const ids = [...side.groupIds, ...producers.map(({ pid }) => pid)]
-    const share = Math.ceil(RUN_JOBS / count)
+    const share = Math.ceil(runJobs / count)
     const run = async (): Promise<Run> => {
       await queue.fillTo(backlog)
       const first = queue.takeNumbers(count * share)
@@ -119,7 +148,7 @@ export function producerLoad(count: number, { backlog, hasKeys }: { backlog: num
       for (const producer of producers) queue.ledger.recordPuts(await producer.call('jobs'))
       // Repeat a key. If that adds a job, the ledger does not know it, and rejects its run.
       if (hasKeys) await producers.at(-1)?.call('put', first, 1, true)
-      await Promise.all([queue.untilProgress((jobCounts) => sum(jobCounts) >= RUN_JOBS), queue.startWorkers(0)])
+      await Promise.all([queue.untilProgress((jobCounts) => sum(jobCounts) >= runJobs), queue.startWorkers(0)])
       await queue.stopWorkers()
       return runBetween(begin, end, count * share, requests)
     }
@@ -147,7 +176,7 @@ export async function measureRates(
       console.error(`${title}, ${side.label}: ${Math.round(result.rate)} jobs a second, ${Math.round(result.costUs)} µs a job`)
     }
   }
-  for (const { queue } of measurements) await queue.drain()
+  for (const { queue, finish } of measurements) await (finish === undefined ? queue.drain() : finish())
   const peers = measurements.slice(1)
   return measurements.map(({ side, runs }, index) => {
     const requests = side.bullmq === null ? formatMedianAndRange(medianAndRangeOf(runs.map((run) => run.requests))) : ''

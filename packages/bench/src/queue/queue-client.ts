@@ -5,8 +5,9 @@ import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect } from '@tskeeper/client'
-import { FifoQueue, jobIdOf, textCodec } from '@tskeeper/recipes'
-import type { JobRecord } from './job-ledger.ts'
+import { FifoQueue, jobIdOf, type PutOptions, textCodec } from '@tskeeper/recipes'
+import { monotonicMs } from '../load/generator-usage.ts'
+import type { Grouping, JobRecord } from './job-ledger.ts'
 
 /** The jobs that one worker runs at once, and the puts that one producer has outstanding. */
 export const CONCURRENCY = 32
@@ -25,6 +26,10 @@ export interface QueueAddress extends ClientSetup {
   readonly bullmq: string | null
   /** The jobs that one worker runs at once. `CONCURRENCY` by default. */
   readonly concurrency?: number
+  /** Gives each job of `fill` a group. Only for tskeeper, and not passed on to client processes. */
+  readonly groupOf?: Grouping
+  /** Whether tskeeper's workers note when each job ran, which the check of groups needs. */
+  readonly notesTimes?: boolean
 }
 
 export interface QueueClient extends AsyncDisposable {
@@ -40,11 +45,12 @@ export interface QueueClient extends AsyncDisposable {
 interface BullmqJob {
   readonly id: string
   readonly data: string
+  waitUntilFinished(events: object): Promise<string>
 }
 
-type BullmqHandler = (job: BullmqJob, token: string, signal: AbortSignal) => Promise<void>
+type BullmqHandler = (job: BullmqJob, token: string, signal: AbortSignal) => Promise<unknown>
 
-interface Bullmq {
+export interface Bullmq {
   Queue: new (
     name: string,
     options: object,
@@ -56,28 +62,41 @@ interface Bullmq {
     close(): Promise<void>
   }
   Worker: new (name: string, handler: BullmqHandler, options: object) => { close(): Promise<void> }
+  QueueEvents: new (name: string, options: object) => { waitUntilReady(): Promise<unknown> }
+}
+
+export function loadBullmq(folder: string): Bullmq {
+  return createRequire(join(resolve(folder), 'index.js'))('bullmq')
+}
+
+export function redisConnectionOf(address: string): object {
+  const [host, port] = address.split(':')
+  return { host, port: Number(port) }
 }
 
 export function openQueue(queue: QueueAddress): Promise<QueueClient> {
   return queue.bullmq === null ? openOurs(queue) : openBullmq(queue, queue.bullmq)
 }
 
-async function openOurs({ address, name, concurrency = CONCURRENCY }: QueueAddress): Promise<QueueClient> {
+async function openOurs({ address, name, concurrency = CONCURRENCY, groupOf, notesTimes }: QueueAddress): Promise<QueueClient> {
   const zk = await connect(address)
   const queue = new FifoQueue(zk, `/${name}`, { codec: textCodec })
-  const put: QueueClient['put'] = async (payload, key) => {
-    const path = await queue.put(payload, key === null ? {} : { deduplicationKey: key })
+  const put = async (payload: string, options: PutOptions): Promise<JobRecord> => {
+    const path = await queue.put(payload, options)
     if (path === null) throw new Error('a put has lost its reply')
     return [jobIdOf(path), payload]
   }
   return {
-    put,
-    fill: (payloads) => Promise.all(payloads.map((payload) => put(payload, null))),
+    put: (payload, key) => put(payload, key === null ? {} : { deduplicationKey: key }),
+    fill: (payloads) =>
+      Promise.all(payloads.map((payload) => put(payload, groupOf === undefined ? {} : { group: groupOf(payload) }))),
     work: (onJob, handlerMs, stop) =>
       queue.process(
         async (payload, job) => {
-          onJob([job.id, payload])
+          const time = notesTimes ? { beganMs: monotonicMs(), endedMs: 0 } : null
+          onJob(time === null ? [job.id, payload] : [job.id, payload, time])
           if (handlerMs > 0) await sleep(handlerMs, null, { signal: job.signal })
+          if (time !== null) time.endedMs = monotonicMs()
         },
         { concurrency, signal: stop },
       ),
@@ -87,9 +106,8 @@ async function openOurs({ address, name, concurrency = CONCURRENCY }: QueueAddre
 }
 
 async function openBullmq({ address, name, concurrency = CONCURRENCY }: QueueAddress, folder: string): Promise<QueueClient> {
-  const { Queue, Worker }: Bullmq = createRequire(join(resolve(folder), 'index.js'))('bullmq')
-  const [host, port] = address.split(':')
-  const connection = { host, port: Number(port) }
+  const { Queue, Worker } = loadBullmq(folder)
+  const connection = redisConnectionOf(address)
   const queue = new Queue(name, { connection })
   await queue.waitUntilReady()
   return {

@@ -28,6 +28,7 @@ function load(
     report: { ...shape, throughputPerS, outcome, allToldMs },
     serverCores: 1,
     cpuUsPerOperation: 10,
+    mainThreadUsPerOperation: 8,
     rssMb: 100,
     foreignCores: 0,
   }
