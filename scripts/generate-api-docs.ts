@@ -185,7 +185,7 @@ function declarationsOf(file: string): Declaration[] {
   return found.filter(({ isExported }) => isExported).map((declaration) => withInherited(declaration, found))
 }
 
-const SUBCLASS = /^(class .+) extends (\w+)\S* \{$/m
+const SUBCLASS = /^(class .+) extends (\w+)(?:<.+>)? \{$/m
 
 /** Lists the members of a base class that programs cannot import once, in its first subclass. The other subclasses refer to that. */
 function withInherited(declaration: Declaration, all: readonly Declaration[]): Declaration {

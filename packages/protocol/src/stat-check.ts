@@ -20,12 +20,16 @@ export interface ExpectedStat {
   readonly aversion?: number
 }
 
+const IGNORED_FIELDS = new Uint8Array(28).fill(0xff)
+const LAST_IGNORED_FIELDS = new Uint8Array(24).fill(0xff)
+
 /** Writes a Stat with -1 in the fields that are not compared. */
 export function writeExpectedStat(out: ByteWriter, { czxid, cversion = -1, aversion = -1 }: ExpectedStat): void {
-  for (const long of [czxid, -1n, -1n, -1n]) out.writeLong(long)
-  for (const int of [-1, cversion, aversion]) out.writeInt(int)
-  out.writeLong(-1n)
-  out.writeInt(-1)
-  out.writeInt(-1)
-  out.writeLong(-1n)
+  out.writeLong(czxid)
+  // The mzxid, ctime, mtime and version.
+  out.writeBytes(IGNORED_FIELDS)
+  out.writeInt(cversion)
+  out.writeInt(aversion)
+  // The ephemeralOwner, dataLength, numChildren and pzxid.
+  out.writeBytes(LAST_IGNORED_FIELDS)
 }

@@ -249,7 +249,7 @@ test.for<[string, unknown[]]>([
   if (page === 'queues.md') expect(await new recipes.FifoQueue(zk, '/scans').size()).toBe(1)
 })
 
-/** Starts the block of the queue's guide that has this word. Resolves with the function `name`, which it defines before it starts to work. */
+/** Starts the block of the queue's guide that has this word. Resolves with its function `name`. */
 async function startExample(word: string, names: object, name = 'Object'): Promise<(...values: unknown[]) => Promise<never>> {
   const stop = new AbortController()
   const { promise: defined, resolve } = Promise.withResolvers<never>()

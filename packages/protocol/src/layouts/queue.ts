@@ -105,6 +105,12 @@ export function groupPrefix(group: string): string {
   return `${GROUP}${escaped(group)}=`
 }
 
+/** The same as `parseJobName(name).group` for a job's name, but faster. */
+export function groupPrefixOf(name: string): string | null {
+  const end = otherKindAt(name, name.lastIndexOf(PLAIN_KIND))
+  return end < 0 ? null : groupBefore(name, end)
+}
+
 /** The group as its producer has named it. A failed job gives the group that it had. */
 export function groupOf(job: JobName): string | null {
   const { group } = parseJobName(nameBeforeFailure(job) ?? '') ?? job
@@ -232,7 +238,7 @@ export function isDelayedRetry(job: Pick<JobName, 'name' | 'attempts' | 'retryAt
 export function parseJobName(name: string): JobName | null {
   if (name.length > JOB_NAME_LENGTH_MAX) return null
   const plainAt = name.lastIndexOf(PLAIN_KIND)
-  const otherAt = name.indexOf(`=${OTHER_KIND}`, plainAt) < 0 ? -1 : name.lastIndexOf(`=${OTHER_KIND}`)
+  const otherAt = otherKindAt(name, plainAt)
   const rankAt = otherAt < 0 ? plainAt + PLAIN_KIND.length : otherAt + 1 + OTHER_KIND.length
   if (plainAt < 0 && otherAt < 0) return null
   const rankDigits = name[rankAt + KAZOO_RANK_DIGITS] === '-' ? KAZOO_RANK_DIGITS : RANK_DIGITS
@@ -299,6 +305,11 @@ export function compareDueTimes(left: JobPlace, right: JobPlace, isRankTime: boo
 
 function escaped(text: string): string {
   return text.replace(/[^\w.:@-]/g, (unit) => `%${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
+}
+
+/** The position of the last `=job-`, unless the last `entry-` follows it. Otherwise -1. */
+function otherKindAt(name: string, plainAt: number): number {
+  return name.includes(`=${OTHER_KIND}`, plainAt) ? name.lastIndexOf(`=${OTHER_KIND}`) : -1
 }
 
 /** The `groupPrefix` whose last character is at `end`, or null. */

@@ -234,7 +234,9 @@ export class JobIndex {
 
   /** Moves a job into the lists of its state. */
   private settle(job: JobRow): void {
-    if (job.groupHash === 0) this.listAs(job, job.state)
+    // A claim changes nothing for the other jobs of a group.
+    const isNewClaim = job.state === RowState.claimed && job.listedAs !== RowState.absent
+    if (job.groupHash === 0 || isNewClaim) this.listAs(job, job.state)
     else this.settleInGroup(job)
     this.unsettled.delete(job.row)
     if (job.state === RowState.absent) this.removeRow(job.row)
@@ -242,13 +244,14 @@ export class JobIndex {
 
   private settleInGroup(job: JobRow): void {
     const head = this.headOf(job.groupHash)
-    const isBehind = head !== undefined && head.row !== job.row && compareInGroup(head, job) < 0
-    this.listAs(job, isBehind && job.state === RowState.free ? RowState.heldBack : job.state)
-    if (isBehind || head === undefined) return
-    const isAbsent = job.state === RowState.absent
-    if (head.row === job.row && isAbsent) this.passTurn(job.groupHash)
+    const isHead = head?.row === job.row
+    const isBehindHead = head !== undefined && !isHead && compareInGroup(head, job) < 0
+    this.listAs(job, isBehindHead && job.state === RowState.free ? RowState.heldBack : job.state)
+    const isGone = job.state === RowState.absent
+    if (isHead && isGone) this.passTurn(job.groupHash)
     // A retry deletes the head, and then creates it again, ahead of the job that has just got the turn.
-    if (head.row !== job.row && !isAbsent && head.listedAs === RowState.free) this.listAs(head, RowState.heldBack)
+    const isNewHead = !isHead && !isBehindHead && !isGone
+    if (isNewHead && head?.listedAs === RowState.free) this.listAs(head, RowState.heldBack)
   }
 
   /** The group's new head joins the end of its rank, so that groups take turns. */

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import {
   groupOf,
   groupPrefix,
+  groupPrefixOf,
   type JobName,
   jobPrefix,
   keyPrefix,
@@ -68,6 +69,7 @@ test('a name keeps its key, its group and its reply apart, whatever their texts,
 
     const failed = parsed(`${first}-entry-000000000000000-0000000002`)
     expect([failed.group, failed.isCall, groupOf(failed), nameBeforeFailure(failed)]).toEqual([null, false, group, first])
+    expect([first, failed.name].map(groupPrefixOf)).toEqual([parsed(first).group, null])
     expect(keyPrefixOf(failed.name)).toBe(expected[0])
     const { name = '', mode } = requeuedNode(failed) ?? {}
     const requeued = mode === 'persistent' ? name : `${name}0000000050`

@@ -226,14 +226,17 @@ export class JobQueue<T = NoCodec, R = unknown> {
   }
 
   /** The first job that may be taken; null if there is none. */
-  poll(options: WaitOptions | undefined): Promise<TakenEntry | null> {
-    return withRecipeTimeout(this.zk, `asking ${this.path} for an entry`, options, (signal) => this.#loop.poll(signal))
+  async poll(options: WaitOptions | undefined): Promise<TakenEntry | null> {
+    const entry = await withRecipeTimeout(this.zk, `asking ${this.path} for an entry`, options, (signal) =>
+      this.#loop.poll(signal),
+    )
+    return entry?.handOut() ?? null
   }
 
   async take(options: WaitOptions | undefined): Promise<TakenEntry> {
     const what = `waiting for an entry of ${this.path}`
     const [entry] = await withCancellation(this.zk, what, options, (signal) => this.#loop.take(ONE_SLOT, signal))
-    return entry as TakenEntry
+    return (entry as TakenEntry).handOut()
   }
 
   /** Takes one particular job. Returns null if another client has it, or it is gone. */

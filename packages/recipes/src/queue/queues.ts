@@ -415,8 +415,8 @@ export class PriorityQueue<T = NoCodec, R = NoCodec> extends Queue<T, R> {
  *
  * **Guarantees, failure modes and layout** are those of `FifoQueue`; the rank is the time at which the job is due, in
  * milliseconds since 1970, and jobs are taken in the order of these times. The producer computes the due time with its clock,
- * and the worker compares it with its own, so clock skew makes jobs early or late. A job also waits for the earlier puts of its group. Groups
- * do not take turns here: the one whose next job is due first goes first.
+ * and the worker compares it with its own, so clock skew makes jobs early or late. A job also waits for the earlier puts of its group.
+ * Groups do not take turns here: the one whose next job is due first goes first.
  *
  * ```ts
  * await new DelayQueue(zk, '/reminders').put('call back', { delayMs: 60_000 })

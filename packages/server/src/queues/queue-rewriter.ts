@@ -5,7 +5,7 @@
 // index has only applied changes, so the prepared ones are kept beside it, and end with the leader's role.
 
 import { estimateMultiOps, type MultiContext, NodeField } from '@tskeeper/core'
-import { ADMISSIONS_NODE, LIMITS_NODE, parseJobName, TIMED_PAUSE_NODE } from '@tskeeper/protocol/layouts'
+import { ADMISSIONS_NODE, groupPrefixOf, LIMITS_NODE, TIMED_PAUSE_NODE } from '@tskeeper/protocol/layouts'
 import {
   CLAIM_REQUEST_NAME,
   CLAIMS_BYTES_MAX,
@@ -133,7 +133,7 @@ export class QueueRewriter {
       const entry = queue.find(changes, 'entries', name)
       // A wrong index must not stop the server.
       if (entry === 0) continue
-      const group = queue.index.hasGroups ? (parseJobName(name)?.group ?? null) : null
+      const group = queue.index.hasGroups ? groupPrefixOf(name) : null
       claimBytes += claimBytesOf(path.length, mark.length, acl ?? [])
       // One reply should carry all jobs.
       dataBytes += tree.nodes.getInt(entry, NodeField.DATA_LENGTH) + OVERHEAD_BYTES + name.length

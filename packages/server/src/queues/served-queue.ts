@@ -7,9 +7,9 @@ import {
   claimCountOf,
   ENTRIES_DIRECTORY,
   GROUPS_DIRECTORY,
+  groupPrefixOf,
   LIMITS_NODE,
   PAUSE_NODE,
-  parseJobName,
   parseLimits,
   parsePauseDuration,
   TIMED_PAUSE_NODE,
@@ -137,8 +137,7 @@ export class ServedQueue implements NodeFinder {
       const node = this.find(finder, 'entries', name)
       return claimCountOf({ cversion: nodes.getInt(node, NodeField.CVERSION), aversion: nodes.getInt(node, NodeField.AVERSION) })
     }
-    const isGroupTaken: KnownQueue['isGroupTaken'] = ({ name }) =>
-      this.find(finder, 'groups', parseJobName(name)?.group ?? '') !== 0
+    const isGroupTaken: KnownQueue['isGroupTaken'] = ({ name }) => this.find(finder, 'groups', groupPrefixOf(name) ?? '') !== 0
     return { index: this.index, scanMax: SCAN_MAX, interruptionsOf, isGroupTaken, ...(newer && { newer }) }
   }
 

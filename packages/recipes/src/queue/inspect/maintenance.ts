@@ -1,7 +1,8 @@
 // Empties a queue, and requeues or discards its failed jobs, for `tskeeper queue`. It keeps only a few pages of names in memory.
 //
 // Many jobs share the transaction with which `cancel` deletes an unclaimed job. If that is refused, each of them goes to `cancel`,
-// `requeue` or `discard`, which know what to do about rivals, renamed jobs and masked ACLs. To empty a queue, `QuietClaims` gets the first try.
+// `requeue` or `discard`, which know what to do about rivals, renamed jobs and masked ACLs.
+// To empty a queue, `QuietClaims` gets the first try.
 
 import {
   encodeText,

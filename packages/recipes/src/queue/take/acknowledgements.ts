@@ -1,4 +1,4 @@
-// Lets the acknowledgements of jobs that end in one turn of the event loop share a transaction, which costs the client and the servers less.
+// Lets the acknowledgements of jobs that end in one turn of the event loop share a transaction, which costs everybody less.
 //
 // No acknowledgement waits for a job: the transaction is sent at the end of the turn, or before the client's next request. None depends on
 // another job: if the transaction fails, or the client closes before the reply, each is repeated alone.

@@ -1,5 +1,5 @@
-// The ephemeral node that a claim creates for its job's group. The job's end deletes both in one transaction. If the claim ends in any other
-// way, only its worker can delete this node, and the group waits until it has.
+// The ephemeral node that a claim creates for its job's group. The job's end deletes both in one transaction. If the claim ends in any
+// other way, only its worker can delete this node, and the group waits until it has.
 //
 //   held      the claim exists, as far as the worker knows
 //   orphaned  somebody has deleted the claim. The handler has a moment to stop before the group goes on
@@ -11,7 +11,7 @@ import { isClientTerminated } from '../../session/retry.ts'
 import { untilDoneOrSessionMayHaveExpired } from '../../session/session-monitor.ts'
 import type { ContenderNode } from '../../wait-queue/contender-node.ts'
 
-/** How often a worker asks itself whether its claim is lost. A claim's watch would not do, because it ends with a doubt about the session. */
+/** How often a worker checks whether its claim is lost. A claim's watch would not do, because it ends with a doubt about the session. */
 const CHECK_MS = 1_000
 
 export class GroupNode {

@@ -135,6 +135,7 @@ export class TakenEntry implements AsyncDisposable {
         postpone: null,
         excuse: null,
         finish: null,
+        handOut: null,
         noteError: null,
         attach: null,
         attachPut: null,
@@ -162,7 +163,12 @@ export class TakenEntry implements AsyncDisposable {
     this.#queue = queue
     this.#claim = claim
     this.#report = new AttemptReport(queue.home, job.name, job.attempt)
+  }
+
+  /** @internal Prepares the job for a program, which may spread it. The jobs of `process` stay inside, and save that cost. */
+  handOut(): this {
     TakenEntry.#addFields(this)
+    return this
   }
 
   /** @internal */
@@ -172,7 +178,8 @@ export class TakenEntry implements AsyncDisposable {
 
   /** The job's id, which stays the same from `put` to `failed`. `cancel` and `tskeeper queue` take it. */
   get id(): string {
-    return layouts.jobIdOf(this.path)
+    // Only a job without a UUID has an id that does not last.
+    return this.#name.idTimeMs === 0 ? layouts.jobIdOf(this.path) : this.#name.lastingId
   }
 
   /**
