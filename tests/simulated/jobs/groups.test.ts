@@ -20,9 +20,8 @@ import { ALL_ROUTES, JobCluster, ROUTES, type Route, SESSION_MS } from './job-cl
 const FIRST_SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
 const SEEDS = Array.from({ length: Number(process.env['TSKEEPER_JOB_RUNS'] ?? 1) }, (_, index) => FIRST_SEED + index)
 const QUEUE = '/jobs'
-const JOBS_EACH = 120
 const GROUP_COUNT = 5
-const FAULT_COUNT = 12
+const JOBS_PER_FAULT = 10
 
 /** Throws if a group has had two claims at any time, or else if a job has overtaken another. */
 function checkGroups(transactions: readonly Transaction[]): { claimCount: number; leftNodes: string[] } {
@@ -69,13 +68,15 @@ class Trial {
   private readonly site: JobCluster
   private readonly log: CommittedLog
   private readonly random
+  private readonly faultCount: number
   private readonly wrongResults: string[] = []
   private resultCount = 0
   /** The producers that still put, and the calls that still wait. */
   private busyCount = 0
   private isOperating = true
 
-  constructor(seed: number, route: Route) {
+  constructor(seed: number, route: Route, faultCount = 12) {
+    this.faultCount = faultCount
     this.site = new JobCluster(seed, { route })
     this.log = new CommittedLog(this.site)
     this.random = this.site.world.forkRandom()
@@ -88,7 +89,7 @@ class Trial {
     this.operate(site.addMachine(), (count) => (size = count))
     const machines = [-300, 0, 0, 400].map((offsetMs) => site.addMachine(offsetMs))
     for (const machine of machines) this.work(machine)
-    for (let count = 0; count < FAULT_COUNT; count++) {
+    for (let count = 0; count < this.faultCount; count++) {
       await site.pass(this.upTo(1_200))
       const victim = machines.at(this.upTo(machines.length)) as Machine
       await site.disturb(victim, count % 6, this.upTo(2.5 * SESSION_MS), () => this.work(victim))
@@ -100,7 +101,7 @@ class Trial {
     const { claimCount, leftNodes } = checkGroups(this.log.transactions())
     if (size + this.busyCount !== 0) throw new Error(`the queue is stuck with ${size} jobs and ${this.busyCount} callers`)
     expect([this.wrongResults, leftNodes]).toEqual([[], []])
-    expect(claimCount).toBeGreaterThan(JOBS_EACH)
+    expect(claimCount).toBeGreaterThan(JOBS_PER_FAULT * this.faultCount)
     expect(this.resultCount).toBeGreaterThan(3)
     expect(site.leaders.length).toBeGreaterThan(1)
   }
@@ -109,7 +110,7 @@ class Trial {
     this.busyCount += 1
     this.site.boot(machine, async (zk) => {
       const queue = queueOf(zk)
-      for (let number = 0; number < JOBS_EACH; number++) {
+      for (let number = 0; number < JOBS_PER_FAULT * this.faultCount; number++) {
         const job = `${name}${number}`
         const options = { group: `${Math.floor(this.upTo(GROUP_COUNT))}`, delayMs: this.upTo(1) < 0.05 ? 300 : 0 }
         const key = number % 5 === 0 ? { deduplicationKey: `${number}` } : {}
@@ -245,7 +246,7 @@ test.each(['leader', 'fallback'] as const)(
   { timeout: 120_000 },
   async (route) => {
     plantWrongIndex()
-    await expect(new Trial(1, route).run()).rejects.toThrow(/overtakes/)
+    await expect(new Trial(1, route, 2).run()).rejects.toThrow(/overtakes/)
   },
 )
 
@@ -258,10 +259,10 @@ test("the trial finds a planted bug: a wrong index, and claims without the group
     }
   })
   onTestFinished(restore)
-  await expect(new Trial(1, 'leader').run()).rejects.toThrow(/two claims/)
+  await expect(new Trial(1, 'leader', 2).run()).rejects.toThrow(/two claims/)
 })
 
 test('the trial finds a planted bug: a worker that has lost its claim keeps its group', { timeout: 120_000 }, async () => {
   onTestFinished(patchMethod(GroupNode, 'leave', () => async () => undefined))
-  await expect(new Trial(1, 'leader').run()).rejects.toThrow(/stuck/)
+  await expect(new Trial(1, 'leader', 3).run()).rejects.toThrow(/stuck/)
 })

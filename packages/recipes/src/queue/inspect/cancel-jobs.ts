@@ -18,7 +18,7 @@ import { type WaitOptions } from '../../session/cancellation.ts'
 import { retryAcrossSessions } from '../../session/retry.ts'
 import { WriteOutcomeTracker } from '../../session/write-outcome-tracker.ts'
 import { CANCELLED, replyWriteOf } from '../calls/reply.ts'
-import { errorPathsOf } from '../failure-reasons.ts'
+import { errorPathsOf, readLastError } from '../failure-reasons.ts'
 import { withFreedQuota } from '../quota-reserve.ts'
 import { findJobs, followJob, handleOf, type JobSelector, type QueueLocation } from './find-jobs.ts'
 
@@ -89,7 +89,10 @@ async function cancelOne(
     const outcome = await removeUnclaimed(queue, [removal], changes, signal)
     return endsRunning && outcome === 'claimed' ? 'missing' : outcome
   }
-  let more: TransactionOperation[] = errorPathsOf(queue.paths, job).map((path) => ({ type: 'delete', path }))
+  // A retry need not have stored an error, and a read costs the servers less than a transaction that fails.
+  const lacksLastError = job.attempts > 0 && (await readLastError(queue.zk, queue.paths, job, signal)) === null
+  const errorPaths = errorPathsOf(queue.paths, lacksLastError ? { ...job, attempts: 0 } : job)
+  let more: TransactionOperation[] = errorPaths.map((path) => ({ type: 'delete', path }))
   const reply = replyWriteOf(queue.paths, job, CANCELLED)
   if (reply !== null) more.push(reply)
   for (;;) {
