@@ -21,6 +21,8 @@ interface Attempt {
   readonly changes: WriteOutcomeTracker
   /** The adds that still want their result, in call order. */
   readonly adds: Set<Add>
+  /** The result of each add in the latest sum. Empty until the value has been read. */
+  readonly results: Map<Add, bigint>
   readonly stop: AbortController
 }
 
@@ -63,8 +65,10 @@ export class CombinedAdds {
     attempt?.adds.delete(add)
     const isSent = attempt !== null && attempt.changes.count > 0
     add.outcome.reject(isSent ? markMaybeApplied(reason, this.#value.path) : reason)
-    // An unsent write may already contain this add, so the others start again without it.
-    if (!isSent || attempt.adds.size === 0) attempt?.stop.abort()
+    // An unsent write that contains this add is made again without it. Starting again for every add would never get past the read while
+    // a backlog of them times out.
+    const isInUnsentWrite = !isSent && attempt?.results.has(add) === true
+    if (isInUnsentWrite || attempt?.adds.size === 0) attempt?.stop.abort()
   }
 
   /** Settles the adds. Never rejects. */
@@ -72,7 +76,12 @@ export class CombinedAdds {
     for (;;) {
       const wanted = new Set(adds.filter(({ isCancelled }) => !isCancelled))
       if (wanted.size === 0) return
-      const attempt: Attempt = { changes: new WriteOutcomeTracker(), adds: wanted, stop: new AbortController() }
+      const attempt: Attempt = {
+        changes: new WriteOutcomeTracker(),
+        adds: wanted,
+        results: new Map(),
+        stop: new AbortController(),
+      }
       try {
         return await this.#commit(attempt, update)
       } catch (error) {
@@ -84,7 +93,7 @@ export class CombinedAdds {
   async #commit(attempt: Attempt, update: TrackedUpdate<bigint>): Promise<void> {
     // The adds have their own deadlines. The signal of a `Cancellation` keeps the nested calls from getting the default one.
     using cancellation = new Cancellation(this.#zk, this.#what, { signal: attempt.stop.signal })
-    const results = new Map<Add, bigint>()
+    const { results } = attempt
     const addAll = (before: bigint): bigint => {
       let sum = before
       results.clear()

@@ -216,6 +216,17 @@ test("a retried job's last error lasts as long as the job, and a sweep spares it
   expect([await queue.size(), await childrenOf(zk, 'failed/reasons')]).toEqual([0, []])
 })
 
+test('a refused acknowledgement leaves the last error', async () => {
+  await using world = await World.start()
+  const queue = lengthsOf(await world.client())
+  const path = await queue.put('job')
+  await (await queue.take()).retry({ delayMs: 0, reason: 'first' })
+  const entry = await queue.take()
+  entry.attach({ type: 'delete', path: '/missing' })
+  await expect(entry.acknowledge()).rejects.toMatchObject({ code: 'NO_NODE' })
+  expect(await queue.job(path)).toMatchObject({ lastError: 'first' })
+})
+
 test('an acknowledgement directly before close ends a retried job that has no last error', async () => {
   await using world = await World.start()
   const queue = lengthsOf(await world.client())

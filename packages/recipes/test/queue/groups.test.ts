@@ -192,6 +192,17 @@ test('a group goes on if its job is cancelled while the acknowledgement is lost'
   expect(textOf(await orders.take())).toBe('a2')
 })
 
+test('a group goes on if its job is cancelled after an acknowledgement that was refused at once', async () => {
+  await using world = await World.start()
+  const orders = ordersOf(await world.client())
+  await putAll(orders, 'a1', 'a2')
+  const entry = await orders.take()
+  entry.attach({ type: 'delete', path: '/missing' })
+  await expect(entry.acknowledge()).rejects.toMatchObject({ code: 'NO_NODE' })
+  await orders.cancel(entry.id, { running: true })
+  expect(textOf(await orders.take())).toBe('a2')
+})
+
 test('a group goes on after a release that was refused at first', async () => {
   await using world = await World.start()
   const zk = await world.client(QUIET)

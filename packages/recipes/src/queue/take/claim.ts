@@ -90,8 +90,9 @@ export class Claim {
 
   /** Has the node watched, as early as its proof needs, unless the job is already ending. */
   watch(): void {
+    // An end that is under way may still be refused.
+    this.group?.follow(() => this.#mayBeGone())
     if (this.#state.name !== 'held') return
-    this.group?.follow(() => this.isOver)
     const lease = this.#leased()
     const origin = this.#origin
     if (origin.proof !== 'watch') return
@@ -126,6 +127,11 @@ export class Claim {
     const { group } = this
     this.#releasing ??= group === null ? this.#release() : this.#release().finally(() => group.leave())
     return this.#releasing
+  }
+
+  /** A claim whose end was refused is not watched, so only a read can tell. */
+  #mayBeGone(): boolean {
+    return this.#state.name !== 'held' || this.isOver
   }
 
   #release(): Promise<void> {

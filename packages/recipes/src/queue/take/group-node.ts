@@ -29,14 +29,14 @@ export class GroupNode {
     return this.#state === 'left'
   }
 
-  /** Leaves the group one to two seconds after the claim has gone. It sends no request while `isClaimOver` is false. */
-  follow(isClaimOver: () => boolean): void {
+  /** Leaves the group one to two seconds after the claim has gone. It sends no request while `mayClaimBeGone` is false. */
+  follow(mayClaimBeGone: () => boolean): void {
     const { zk, sessionId } = this.#claim
     const check = async (): Promise<void> => {
       if (zk.sessionId !== sessionId || isClientTerminated(zk)) return
       if (this.#state === 'orphaned') return await this.leave()
-      if (isClaimOver() && (await this.#isClaimGone()) && !this.isLeft) this.#state = 'orphaned'
-      this.follow(isClaimOver)
+      if (mayClaimBeGone() && (await this.#isClaimGone()) && !this.isLeft) this.#state = 'orphaned'
+      this.follow(mayClaimBeGone)
     }
     if (!this.isLeft) this.#timer = zk.runtime.timers.after(CHECK_MS, () => void check())
   }

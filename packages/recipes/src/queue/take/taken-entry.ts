@@ -397,7 +397,11 @@ export class TakenEntry implements AsyncDisposable {
     if (this.#endings.size > 0) return this.#endIfOthersFail(ending)
     const operations = sharedEndOf(this.#endingJob(ending))
     const ended = operations === null ? this.#endAlone(ending, 'none') : this.#endWithOthers(ending, operations)
-    if (ending.successor === null && this.#name.attempts > 0) this.#deleteLastError()
+    if (ending.successor === null && this.#name.attempts > 0)
+      ended.then(
+        () => this.#deleteLastError(),
+        () => undefined,
+      )
     return ended
   }
 
