@@ -188,7 +188,7 @@ const BUGS: readonly (readonly [bug: string, route: Route, violation: RegExp, pl
     'claims are counted before the fence is read',
     'fallback',
     /above the maximum/,
-    () => withAdmissions((_zk, _node, again) => again()),
+    () => withAdmissions((zk, _node, again) => new Promise<void>((resolve) => zk.runtime.timers.after(50, resolve)).then(again)),
   ],
   [
     "workers' clocks date the claims",
@@ -218,8 +218,6 @@ const BUGS: readonly (readonly [bug: string, route: Route, violation: RegExp, pl
 test.each(BUGS)('the trial finds a planted bug: %s', { timeout: 120_000 }, async (_, route, violation, plant) => {
   const restore = plant()
   const runAll = async (): Promise<void> => {
-    // Each seed costs a whole trial. Seed 49 reveals the late read of the fence, which nearly all others miss.
-    await new Trial(49, route).run()
     for (let seed = 10; seed < 48; seed += 2) await new Trial(seed, route).run()
   }
   await expect(runAll().finally(restore)).rejects.toThrow(violation)
