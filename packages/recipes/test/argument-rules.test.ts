@@ -147,7 +147,7 @@ const MISTAKES: readonly [string, (zk: ZooKeeper) => unknown][] = [
   ['{ signal, deadlineMs }', (zk) => queueOf(zk).poll(500)],
   ['{ signal, deadlineMs }', (zk) => new R.Barrier(zk, '/a').wait(500)],
   ['{ signal, deadlineMs }', (zk) => new R.Group(zk, '/a').join('me', '', 500)],
-  ['{ limit, after, signal }', (zk) => queueOf(zk).jobs('waiting', 50)],
+  ['{ limit, after, signal, ', (zk) => queueOf(zk).jobs('waiting', 50)],
   ['timeoutMs is the string "5m"', (zk) => new R.ScheduledJob(zk, '/a', { schedule: 1, timeoutMs: '5m' })],
   ["the job's constructor", (zk) => new R.ScheduledJob(zk, '/a', { schedule: 1 }).run(() => undefined, { timeoutMs: 5 })],
   ["'stop', 'restart'", (zk) => new R.Partitioner(zk, '/a', ['b'], { onError: 'retry' })],
@@ -259,7 +259,9 @@ const CONSTRUCTED: Readonly<Record<string, readonly [unknown[], object?]>> = {
   AtomicValue: [[], { codec: typed.textCodec }],
   ServiceProvider: [[], { payload: idle }],
 }
-const RECIPES = Object.keys(typed).filter((name) => /^[A-Z]/.test(name) && !['GiveBackError', 'TakenEntry'].includes(name))
+const RECIPES = Object.keys(typed).filter(
+  (name) => /^[A-Z]/.test(name) && !['CallError', 'GiveBackError', 'TakenEntry'].includes(name),
+)
 
 function construct(name: string, zk: unknown, more: object = {}) {
   if (name === 'MultiLock') return R.MultiLock.of(zk, ['/a', '/b'], more)
@@ -273,7 +275,7 @@ const LEADING: Readonly<Record<string, unknown[]>> = {
     ['withLock', 'run', 'leadUntilStopped', 'process', 'use', 'AtomicValue.update'].map((name) => [name, [idle]]),
   ),
   ...Object.fromEntries(
-    'shut publish publishIfAbsent provider resolve put putAt cancel runNow job MaintainedNode.update ReentrantLock.acquire ReentrantLock.tryAcquire'
+    'shut publish publishIfAbsent provider resolve put putAt call cancel runNow job MaintainedNode.update ReentrantLock.acquire ReentrantLock.tryAcquire'
       .split(' ')
       .map((name) => [name, ['a']]),
   ),
@@ -289,7 +291,7 @@ const LEADING: Readonly<Record<string, unknown[]>> = {
 }
 /** Cleanup calls, internal methods, methods that take no object, and those that have checks of their own below. */
 const WITHOUT_OPTIONS =
-  /\.(?:constructor|close|release|unregister|toJSON|entriesOf|postpone|excuse|giveBackUnseen|guard|finish|attach|attachPut)$|Cache\.get$/
+  /\.(?:constructor|close|release|unregister|toJSON|entriesOf|postpone|excuse|giveBackUnseen|guard|finish|handOut|noteError|attach|attachPut)$|Cache\.get$/
 
 async function acceptingMethods(name: string, owner: object): Promise<string[]> {
   const accepting: string[] = []
@@ -381,7 +383,9 @@ test.each(RECIPES)('%s refuses a copy of a client, before it sends anything', (n
 })
 
 test('each constructor refuses a missing client', () => {
-  const classes = Object.entries(R).filter(([name]) => /^[A-Z]/.test(name) && !['GiveBackError', 'TakenEntry'].includes(name))
+  const classes = Object.entries(R).filter(
+    ([name]) => /^[A-Z]/.test(name) && !['CallError', 'GiveBackError', 'TakenEntry'].includes(name),
+  )
   expect(classes.length).toBeGreaterThan(20)
   for (const [name] of classes) expect(() => new R[name](connect, '/a')).toThrow(new RegExp(`^new ${name}.*: zk is a function`))
 })

@@ -151,12 +151,12 @@ function withFence(change: (fence: TransactionOperation & { type: 'set' }) => Tr
   return patchMethod(ZooKeeper, 'multi', make)
 }
 
-/** Changes what a worker reads from the admissions. `again` repeats the read. */
-function withAdmissions(change: (zk: ZooKeeper, node: NodeValue, again: () => unknown) => unknown): () => void {
+/** Changes what a worker reads from the admissions. */
+function withAdmissions(change: (zk: ZooKeeper, node: NodeValue) => unknown): () => void {
   const make = (original: OriginalMethod) =>
     async function (this: ZooKeeper, ...args: unknown[]): Promise<unknown> {
       const node = (await original.apply(this, args)) as NodeValue | null
-      return node === null || args[0] !== ADMISSIONS ? node : await change(this, node, () => original.apply(this, args))
+      return node === null || args[0] !== ADMISSIONS ? node : await change(this, node)
     }
   return patchMethod(ZooKeeper, 'getOrNull', make)
 }
@@ -168,6 +168,20 @@ function withLeaderClaims(change: (parts: MultiPart[]) => MultiPart[]): () => vo
       return change(original.apply(this, args) as MultiPart[])
     }
   return patchMethod(QueueRewriter, 'claims', make)
+}
+
+/** A worker uses the count of claims from its previous read. */
+function withEarlierCount(): () => void {
+  const counts = new WeakMap<ZooKeeper, unknown>()
+  const make = (original: OriginalMethod) =>
+    async function (this: ZooKeeper, ...args: unknown[]): Promise<unknown> {
+      const stat = await original.apply(this, args)
+      if (args[0] !== `${QUEUE}/taken`) return stat
+      const earlier = counts.get(this) ?? stat
+      counts.set(this, stat)
+      return earlier
+    }
+  return patchMethod(ZooKeeper, 'exists', make)
 }
 
 function withOneNewClaim(data: unknown): Uint8Array {
@@ -184,12 +198,7 @@ const BUGS: readonly (readonly [bug: string, route: Route, violation: RegExp, pl
     /above the rate/,
     () => withFence((fence) => ({ ...fence, data: withOneNewClaim(fence.data) })),
   ],
-  [
-    'claims are counted before the fence is read',
-    'fallback',
-    /above the maximum/,
-    () => withAdmissions((zk, _node, again) => new Promise<void>((resolve) => zk.runtime.timers.after(50, resolve)).then(again)),
-  ],
+  ['claims are counted before the fence is read', 'fallback', /above the maximum/, withEarlierCount],
   [
     "workers' clocks date the claims",
     'fallback',

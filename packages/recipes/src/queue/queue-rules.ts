@@ -64,10 +64,10 @@ const STATE = rules.rule("'waiting', 'delayed' or 'running'; allFailures lists t
   ['waiting', 'delayed', 'running'].includes(value as string),
 )
 const LIST_OPTIONS = checks.endlessOptions<JobListOptions>({
-  ...GROUP,
   limit: COUNT_MAX,
   after: rules.text,
   signal: checks.signal,
+  ...GROUP,
 })
 const LIMIT = rules.numeric(rules.integer(1, layouts.LIMIT_MAX))
 const RATE = rules.options<NonNullable<QueueLimits['rate']>>(
