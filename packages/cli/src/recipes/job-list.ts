@@ -4,7 +4,7 @@ import { isZooKeeperError } from '@tskeeper/client'
 import { baseName } from '@tskeeper/protocol'
 import { escapeControls, shellQuote, shownText } from '@tskeeper/protocol/basics'
 import { compareInGroup, type JobName, parseJobName } from '@tskeeper/protocol/layouts'
-import type { DelayQueue, FailedJob, FoundJob, JobState, ListedJob } from '@tskeeper/recipes'
+import type { DelayQueue, FailedJob, FoundJob, JobState, JobWorker, ListedJob } from '@tskeeper/recipes'
 import type { Environment } from '../command/environment.ts'
 import { dataJson } from '../text/json-values.ts'
 import { durationText } from '../text/time-arguments.ts'
@@ -106,20 +106,20 @@ export async function explainedJobText(queue: DelayQueue, job: FoundJob, namesQu
 }
 
 function listedJobJson(job: ListedJob): object {
-  const { id, path, queuedAtMs, firstDueMs, dueMs, attempts, group, heldBackBy, lastError, worker, data } = job
+  const { id, path, queuedAtMs, firstDueMs, dueMs, attempts, group, heldBackBy, heldBackByWorker, lastError, worker, data } = job
   const payload = dataJson({ data: data ?? new Uint8Array(0), isNull: data === null })
-  return { id, path, queuedAtMs, firstDueMs, dueMs, attempts, group, heldBackBy, lastError, worker, ...payload }
+  return { id, path, queuedAtMs, firstDueMs, dueMs, attempts, group, heldBackBy, heldBackByWorker, lastError, worker, ...payload }
 }
 
 function listedJobText(job: ListedJob, state: JobState): string {
-  const { id, queuedAtMs, firstDueMs, dueMs, attempts, group, heldBackBy, lastError, worker, data } = job
+  const { id, queuedAtMs, firstDueMs, dueMs, attempts, group, heldBackBy, heldBackByWorker, lastError, worker, data } = job
   const times = { waiting: ['queued', queuedAtMs], delayed: ['due', dueMs], running: ['started', worker?.startedAtMs] } as const
   const [event, timeMs] = times[state]
-  const session = worker === null ? '(no permission)' : `session ${worker.session}`
   const lines = [timeMs == null ? id : `${id}  ${event} at ${isoTime(timeMs)}`]
-  if (state === 'running') lines.push(`  worker  ${worker?.name ? `${cut(worker.name)} (${session})` : session}`)
+  if (state === 'running') lines.push(`  worker  ${worker === null ? '(no permission)' : workerText(worker)}`)
   if (group !== null) lines.push(`  group   ${group}`)
   if (heldBackBy !== null) lines.push(`  waits   for ${heldBackBy}, the first job of its group`)
+  if (heldBackByWorker !== null) lines.push(`  waits   until ${workerText(heldBackByWorker)} has let go of its group`)
   if (attempts > 0) lines.push(`  attempt ${state === 'running' ? attempts : `${attempts + 1} is next`}`)
   if (lastError !== null) lines.push(`  error   ${lastError}`)
   const ageMs = Date.now() - (firstDueMs ?? 0)
@@ -127,6 +127,10 @@ function listedJobText(job: ListedJob, state: JobState): string {
   if (hasAge) lines.push(`  age     ${durationText(Math.max(0, ageMs))}, first due at ${isoTime(firstDueMs)}`)
   lines.push(`  data    ${data === null ? '(no permission)' : payloadText(data)}`)
   return linesText(lines)
+}
+
+function workerText({ name, session }: JobWorker): string {
+  return name === '' ? `session ${session}` : `${cut(name)} (session ${session})`
 }
 
 export function failedJobJson({ id, path, reason, failedAtMs, group, data }: FailedJob): object {

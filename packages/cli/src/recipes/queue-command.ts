@@ -85,7 +85,11 @@ The exit code is 0 whatever state the command shows, also for a paused queue or 
     force: { help: 'let --cancel also end a running job: its signal aborts, and it never starts again' },
     'run-now': { value: 'JOB', multiple: true, help: 'end the delay of a job. A pause and the limits still apply' },
     empty: { help: 'delete all waiting and delayed jobs, after a confirmation' },
-    requeue: { value: 'JOB', multiple: true, help: 'retry a failed job at its original position, with its attempts reset' },
+    requeue: {
+      value: 'JOB',
+      multiple: true,
+      help: 'retry a failed job with its attempts reset, at its original position or at the end of its group',
+    },
     discard: { value: 'JOB', multiple: true, help: 'delete a failed job' },
     pause: { help: 'stop all workers from taking jobs. Running jobs finish, and producers can still add jobs' },
     for: { value: 'TIME', help: 'let --pause end by itself after TIME, such as 10s. It never shortens another pause' },

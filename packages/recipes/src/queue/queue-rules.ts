@@ -43,7 +43,7 @@ export const OPTIONS: Rule = rules.options<QueueOptions>(
 /** Keys and groups are limited in length, because they are part of the jobs' names, which workers keep in memory. */
 function nameRule(lengthMax: number): Rule {
   return rules.rule(
-    `a string of 1 to ${lengthMax} characters; pass the hash of a longer one`,
+    `a string of 1 to ${lengthMax} characters; pass the hash of a longer one, and String(id) for a number`,
     (value) => typeof value === 'string' && value.length > 0 && value.length <= lengthMax,
   )
 }

@@ -357,9 +357,9 @@ export class FifoQueue<T = NoCodec, R = NoCodec> extends Queue<T, R> {
    * It waits through retries and lost connections, by default without a deadline. It rejects with a `CallError` if the job finally fails
    * or is cancelled, and if the caller gives up or loses its session, which leaves the job in the queue.
    *
-   * The result commits with the job's acknowledgement, into an ephemeral node of the caller. So both need the permissions `create`,
-   * `delete`, `read` and `write` on `<path>/replies`. A result that is too large for a node, or that a worker may not write, does not keep
-   * the job from ending.
+   * The result commits with the job's acknowledgement, into an ephemeral node of the caller. So on `<path>/replies` and its children,
+   * the caller needs the permissions `create`, `delete` and `read`, and the worker `write`. A result that is too large for a node, or that
+   * a worker may not write, does not keep the job from ending.
    *
    * ```ts
    * const label = await labels.call(parcel, { deadlineMs: 5_000 })

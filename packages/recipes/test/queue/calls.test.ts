@@ -1,6 +1,6 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { decodeText, Perm, silentLogger, type ZooKeeper } from '@tskeeper/client'
-import { expect, onTestFinished } from 'vitest'
+import { expect, onTestFinished, vi } from 'vitest'
 import {
   type AttemptEnd,
   CallError,
@@ -130,6 +130,21 @@ test('a caller that gives up, or loses its session, leaves its job running, and 
   await using _ = work<string>(queue, (_job, { id }) => ids.push(id))
   await until(async () => (await queue.size()) === 0)
   expect(ids.sort()).toEqual(errors.map(({ jobId }) => jobId).sort())
+})
+
+test('a caller that gives up learns whether its job is stored', async () => {
+  await using world = await World.start()
+  const zk = await world.proxied(QUIET)
+  const queue = lengthsOf(zk)
+  const stop = new AbortController()
+  const get = vi.spyOn(zk, 'get')
+  const stored = errorOf(queue.call('a', { signal: stop.signal }))
+  await until(() => get.mock.calls.some(([path]) => path.includes('/replies/')))
+  const lost = world.proxy.loseRequest(Opcode.multi).then(() => world.proxy.block())
+  const unconfirmed = errorOf(queue.call('b', { signal: stop.signal }))
+  await lost
+  stop.abort()
+  expect([await stored, await unconfirmed]).toMatchObject([{ isStored: true }, { code: 'ABORTED', isStored: false }])
 })
 
 test('a call notices that its job was deleted without a reply', async () => {

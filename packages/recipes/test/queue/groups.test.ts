@@ -203,6 +203,19 @@ test('a group goes on if its job is cancelled after an acknowledgement that was 
   expect(textOf(await orders.take())).toBe('a2')
 })
 
+test('a listing names the worker that still holds the group of a cancelled job', async () => {
+  await using world = await World.start()
+  const orders = ordersOf(await world.client())
+  const [, second = null] = await putAll(orders, 'a1', 'a2')
+  const worker = await world.proxied({ ...QUIET, name: 'worker 7' })
+  const entry = await ordersOf(worker).take()
+  world.proxy.isSilent = true
+  await orders.cancel(entry.id, { running: true })
+  expect(await orders.job(second)).toMatchObject({ heldBackBy: null, heldBackByWorker: { name: 'worker 7' } })
+  await world.expireUnreachable(worker)
+  expect(await orders.job(second)).toMatchObject({ heldBackByWorker: null })
+})
+
 test('a group goes on after a release that was refused at first', async () => {
   await using world = await World.start()
   const zk = await world.client(QUIET)

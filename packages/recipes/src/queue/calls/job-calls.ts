@@ -47,11 +47,11 @@ export class JobCalls {
       if (!isZooKeeperError(error) || !error.mayHaveBeenApplied) throw error
       // The put's transaction may still be under way.
       void writer.settled(reply).then(() => this.#delete(reply))
-      throw this.#givenUp(jobId, error)
+      throw this.#givenUp(jobId, error, false)
     }
     try {
       const ending = await this.#untilEnded(path, reply, signal).catch((error: unknown) =>
-        Promise.reject(this.#givenUp(jobId, error)),
+        Promise.reject(this.#givenUp(jobId, error, true)),
       )
       return this.#resultOf(jobId, ending, decode)
     } finally {
@@ -113,10 +113,11 @@ export class JobCalls {
     }
   }
 
-  #givenUp(jobId: string, error: unknown): unknown {
+  #givenUp(jobId: string, error: unknown, isStored: boolean): unknown {
     if (!isZooKeeperError(error)) return error
-    const queue = this.#queue.path
-    return new CallError(error.code, `${error.message}; the job ${jobId} may still run`, { queue, jobId, cause: error.cause })
+    const fate = isStored ? 'goes on' : 'may or may not have been stored'
+    const details = { queue: this.#queue.path, jobId, isStored, cause: error.cause }
+    return new CallError(error.code, `${error.message}; the job ${jobId} ${fate}`, details)
   }
 
   /** No caller waits for this. If it fails, the node ends with the session. */

@@ -46,6 +46,11 @@ export interface ListedJob<T = Uint8Array> {
   readonly group: string | null
   /** The id of the first job of its group, if that is another one. This job cannot start before that one has ended. */
   readonly heldBackBy: string | null
+  /**
+   * For the first job of a group: a worker that still holds the group, although its own job was cancelled or its claim deleted. This job
+   * starts once that worker has noticed, or its session has expired. Otherwise null.
+   */
+  readonly heldBackByWorker: JobWorker | null
   /** The error of its last failed attempt, as text. Null before the first retry, and if it was not stored or may not be read. */
   readonly lastError: string | null
   /** The worker of a running job. Null for other jobs, and if the claim's ACL hides it. */
@@ -207,10 +212,13 @@ async function readListedJob<T>(
     readNode(queue.zk, path, signal).catch((error: unknown) =>
       isZooKeeperError(error, 'NO_AUTH') ? undefined : Promise.reject(error),
     )
-  const [node, claim, lastError] = await Promise.all([
+  const isHead = head?.lastingId === job.lastingId
+  const groupPath = isHead ? queue.paths.groupOf(job) : null
+  const [node, claim, lastError, groupNode] = await Promise.all([
     read(path),
     state === 'running' ? read(queue.paths.claim(job.name)) : undefined,
     readLastError(queue.zk, queue.paths, job, signal),
+    groupPath === null ? null : read(groupPath),
   ])
   if (node === null || claim === null) return null
   const dueMs = queue.dueMs(job)
@@ -223,7 +231,8 @@ async function readListedJob<T>(
     dueMs: layouts.isDelayed({ retryAtMs: dueMs }) ? dueMs : null,
     attempts: job.attempts + (node === undefined ? 0 : Math.max(0, layouts.claimCountOf(node.stat))),
     group: layouts.groupOf(job),
-    heldBackBy: head === null || head.lastingId === job.lastingId ? null : layouts.jobIdOf(head.name),
+    heldBackBy: head === null || isHead ? null : layouts.jobIdOf(head.name),
+    heldBackByWorker: groupNode ? workerOf(groupNode) : null,
     // The error may quote the job's data.
     lastError: node === undefined ? null : lastError,
     worker: claim === undefined ? null : workerOf(claim),
