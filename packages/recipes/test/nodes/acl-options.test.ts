@@ -86,7 +86,7 @@ const uses: Readonly<Record<string, Use>> = {
 /** These classes create no nodes. */
 const READERS = new Set([
   'ChildrenCache',
-  'GiveBackError',
+  'CallError', 'GiveBackError',
   'NodeCache',
   'ProgressBoard',
   'ServiceProvider',
