@@ -43,7 +43,9 @@ async function missingRootApart(zk: ZooKeeper): Promise<ZooKeeper> {
 
 test('the table has a row for every recipe', () => {
   const classes = Object.entries(recipes).filter(([, value]) => /^class\b/.test(typeof value === 'function' ? String(value) : ''))
-  expect(classes.map(([name]) => name).sort()).toEqual([...Object.keys(RECIPE_TABLE), 'GiveBackError', 'TakenEntry'].sort())
+  expect(classes.map(([name]) => name).sort()).toEqual(
+    [...Object.keys(RECIPE_TABLE), 'CallError', 'GiveBackError', 'TakenEntry'].sort(),
+  )
 })
 
 test.concurrent.each(rows)('%s works below a root that does not exist yet', async (_, { use }) => {

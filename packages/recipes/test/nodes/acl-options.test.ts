@@ -86,7 +86,8 @@ const uses: Readonly<Record<string, Use>> = {
 /** These classes create no nodes. */
 const READERS = new Set([
   'ChildrenCache',
-  'CallError', 'GiveBackError',
+  'CallError',
+  'GiveBackError',
   'NodeCache',
   'ProgressBoard',
   'ServiceProvider',
