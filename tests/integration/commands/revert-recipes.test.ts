@@ -824,6 +824,76 @@ test.each(['job-', 'queue-'])('a revert refuses to lose a single moved %s, and e
   }
 })
 
+test.each([0, 10])('the advice for sequential nodes moves a job back, with %i more directories', async (moreCount) => {
+  await using stage = await start()
+  const { zk } = stage
+  const put = producer(zk, 'job-')
+  for (const job of ['pay17', 'pay18']) await put(job, '/app/work/todo')
+  await zk.create('/app/work/doing')
+  const to = await stage.mistake()
+  expect((await stage.run(['shell', 'mv', '/app/work/todo/job-0000000000', '/app/work/doing/job-0000000000'])).code).toBe(0)
+  for (let index = 0; index < moreCount; index++) await put('new', `/app/work/more-${index}`)
+  await new FifoQueue(zk, '/app/work/mails').put('mail')
+  const { out } = await stage.run(stage.argsOf('/app', to))
+  const options = /the others, add (.*)$/m.exec(out)?.[1]
+  expect(options).toBe(moreCount === 0 ? '--include /app/work/doing --include /app/work/todo' : '--include /app/work')
+  expect(/^That also reverts .*: (.*)$/m.exec(out)?.[1]).toBe(moreCount === 0 ? undefined : '/app/work/mails')
+  expect((await stage.run(stage.argsOf('/app', to, ...wordsOf(options)))).code).toBe(0)
+  expect([await valuesBelow(zk, '/app/work/todo'), await zk.children('/app/work/doing')]).toEqual([['pay17', 'pay18'], []])
+})
+
+test('each advice works for a job that was moved up into the reverted directory', async () => {
+  await using stage = await start()
+  for (const [choice, expected] of [
+    ['old/job-0000000000'],
+    ['job-0000000000'],
+    ['job-0000000000', 'old/job-0000000000'],
+  ].entries()) {
+    const top = `/app/${choice}`
+    const job = await producer(stage.zk, 'job-')('a', `${top}/old`)
+    const to = await stage.mistake()
+    await stage.run(['shell', 'mv', job, `${top}/job-0000000000`])
+    await stage.zk.delete(`${top}/old`)
+    const { error } = await stage.run(stage.argsOf(top, to))
+    expect((await stage.run(stage.argsOf(top, to, ...(choicesIn(error)[choice] ?? [])))).code).toBe(0)
+    const paths = [...(await readLiveSubtree(stage.zk, top, {})).keys()]
+    expect(paths.flatMap((path) => /(old\/)?job-\d+$/.exec(path)?.[0] ?? []).sort()).toEqual(expected)
+  }
+})
+
+test.each([
+  ['/app/todo', '/app/urgent', 'job-', '--admin'],
+  ['/app', '/elsewhere', 'queue-', '--admin'],
+  ['/app', '/elsewhere', 'job-', '--data'],
+] as const)('a revert of %s refuses to double a job that was moved to %s (%s, %s)', async (top, place, prefix, source) => {
+  await using stage = await start({}, source)
+  const { zk } = stage
+  await producer(zk, prefix)('pay17', '/app/todo')
+  const to = await stage.mistake()
+  await stage.run(['shell', 'mv', '/app/todo', place])
+  const { code, error } = await stage.run(stage.argsOf(top, to))
+  expect([code, error, await zk.exists('/app/todo')]).toEqual([1, expect.stringContaining('in both places'), null])
+  expect((await stage.run(stage.argsOf(top, to, ...(choicesIn(error)[0] ?? [])))).code).toBe(0)
+  expect([await valuesBelow(zk, '/app/todo'), await valuesBelow(zk, place)]).toEqual([[], ['pay17']])
+  await zk.delete(place, { recursive: true })
+  expect((await stage.run(stage.argsOf(top, to))).code).toBe(0)
+  expect(await valuesBelow(zk, '/app/todo')).toEqual(['pay17'])
+})
+
+test("another session's equal job outside the path stops no revert, and the plan warns of moves", async () => {
+  await using stage = await start()
+  const put = producer(stage.zk, 'job-')
+  await put('a')
+  const to = await stage.mistake()
+  await put('a', '/elsewhere')
+  await stage.run(['shell', 'deleteall', '/app/jobs'])
+  const { code, out } = await stage.run(stage.argsOf('/app', to))
+  expect([code, out]).toEqual([
+    0,
+    expect.stringContaining('would be doubled if they were moved elsewhere, in: /app/jobs\nReverted'),
+  ])
+})
+
 test.each(PREFIXES)('a deleted directory of %s returns beside new jobs that have only the same names', async (prefix) => {
   await using stage = await start()
   const { zk } = stage

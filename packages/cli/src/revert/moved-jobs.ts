@@ -7,7 +7,7 @@ import { baseName, parentPath } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
 import { sequenceCounterAfterChild, sequenceCounterOf } from '../subtree/sequence-counters.ts'
 import { jobNodeAt, type RevertedTrees } from './recipe-nodes.ts'
-import { optionArgument, type RevertScope } from './revert-scope.ts'
+import { isAtOrBelow, optionArgument, type RevertScope } from './revert-scope.ts'
 
 /** What a revert has decided: see `SparedRecipes`. */
 interface Decisions {
@@ -25,18 +25,18 @@ interface Namesakes {
   readonly copies: string[]
 }
 
-export function findNamesakes({ trees, recipes, target, staying }: Decisions, scope: RevertScope): Namesakes[] {
-  const mayBeJob = (path: string): boolean => !recipes.has(path) || jobNodeAt(path, trees) !== null
+export function findNamesakes(found: Decisions, scope: RevertScope): Namesakes[] {
+  const { trees, target, staying } = found
   const doubled = new Map<string, Namesakes>()
   const lost = new Map<string, Namesakes>()
   for (const path of trees.past.keys()) {
-    if (!isGoneSequentialNode(path, trees) || !mayBeJob(path)) continue
+    if (!isGoneSequentialNode(path, trees) || !mayBeJob(path, found)) continue
     const outcome = target.has(path) ? 'doubled' : 'lost'
     const groups = outcome === 'doubled' ? doubled : lost
     groups.getOrInsert(baseName(path), { outcome, sources: [], copies: [] }).sources.push(path)
   }
   for (const path of trees.now.keys()) {
-    if (!isNewNode(path, trees) || !mayBeJob(path)) continue
+    if (!isNewNode(path, trees) || !mayBeJob(path, found)) continue
     if (staying.has(path)) doubled.get(baseName(path))?.copies.push(path)
     // With `--include`, the user has asked to delete the new nodes there.
     else if (!scope.isIncluded(path)) lost.get(baseName(path))?.copies.push(path)
@@ -56,6 +56,15 @@ export function movedJobRefusal(found: Decisions, scope: RevertScope, chroot: st
     }
   }
   return null
+}
+
+/** The sequential nodes that the revert brings back, and that may be jobs. */
+export function returningJobs(found: Decisions): string[] {
+  return [...found.target.keys()].filter((path) => isGoneSequentialNode(path, found.trees) && mayBeJob(path, found))
+}
+
+function mayBeJob(path: string, { trees, recipes }: Decisions): boolean {
+  return !recipes.has(path) || jobNodeAt(path, trees) !== null
 }
 
 function isGoneSequentialNode(path: string, { past, now }: RevertedTrees): boolean {
@@ -88,11 +97,14 @@ function doubledAdvice(source: string, copy: string, { past, now }: RevertedTree
     oldTop = parentPath(oldTop)
     newTop = parentPath(newTop)
   }
+  // To leave out a directory that contains the other place would leave out both, so name only the job then.
+  const oldPlace = isAtOrBelow(newTop, oldTop) ? source : oldTop
+  const newPlace = isAtOrBelow(oldTop, newTop) ? copy : newTop
   return [
     'and this revert would leave the job in both places.',
     `To move the jobs back, and delete any newer ones in the new place, add --include ${optionArgument(newTop, chroot)}`,
-    `To leave them in the new place, add --except ${optionArgument(oldTop, chroot)}`,
-    `If they are different jobs, keep both with --except ${optionArgument(newTop, chroot)}`,
+    `To leave them in the new place, add --except ${optionArgument(oldPlace, chroot)}`,
+    `If they are different jobs, keep both with --except ${optionArgument(newPlace, chroot)}`,
   ].join('\n')
 }
 

@@ -38,6 +38,7 @@ import { toShellError } from '../text/error-text.ts'
 import { CLOCK_SKEW_TOLERANCE_MS, POINT_IN_TIME_HELP, parsePointInTime, timeText } from '../text/time-arguments.ts'
 import { applyRevert, checkRevertSteps } from './apply-revert.ts'
 import { movedJobRefusal } from './moved-jobs.ts'
+import { movedOutsideRefusal } from './moved-outside.ts'
 import type { Recipe } from './recipe-nodes.ts'
 import { requiredSequenceCounters, sequenceCountersAfterRevert } from './revert-counters.ts'
 import { adviceText, effectsText } from './revert-effects.ts'
@@ -171,7 +172,8 @@ async function revert(request: RevertRequest, source: RevertSource, options: Rev
   await refuseUnknownPaths(request, source, now)
   warnOfFastClock(request, now)
   const found = await spareRecipes(trees, source, request)
-  const refusal = movedJobRefusal(found, scope, options.chroot)
+  const refusal =
+    movedJobRefusal(found, scope, options.chroot) ?? (await movedOutsideRefusal(found, source, request, options.chroot))
   if (refusal !== null) throw new CommandError(refusal)
   const { target, spared, staying } = found
   const leftOut = [...found.leftOut, ...found.sequential]

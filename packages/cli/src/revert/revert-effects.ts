@@ -1,14 +1,15 @@
 // Says in words what a revert does to queues, pauses, schedules and counters, whose nodes mean little to the reader of a plan.
 
 import { decodeText } from '@tskeeper/client'
-import { baseName } from '@tskeeper/protocol'
+import { baseName, parentPath } from '@tskeeper/protocol'
 import { hexText, shownText } from '@tskeeper/protocol/basics'
 import { dueMs, LIMITS_NODE, PAUSE_NODE, parsePauseDuration, pauseRestMs, TIMED_PAUSE_NODE } from '@tskeeper/protocol/layouts'
 import { truncatedPathList } from '../subtree/subtree-diff.ts'
 import { timeText } from '../text/time-arguments.ts'
+import { returningJobs } from './moved-jobs.ts'
 import { claimOf, type JobNode, jobNodeAt, type Recipe, type RevertedTrees, stateNumberOf } from './recipe-nodes.ts'
 import type { RevertStep } from './revert-plan.ts'
-import { optionArgument } from './revert-scope.ts'
+import { commonAncestor, isAtOrBelow, optionArgument } from './revert-scope.ts'
 import type { SparedRecipes } from './spare-recipes.ts'
 
 const STATES = ['waiting', 'waiting or running', 'delayed', 'running', 'failed'] as const
@@ -22,6 +23,8 @@ type JobSteps = Record<'create' | 'delete' | 'set', Job[]>
 
 /** The number of sentences in a plan. One more line names the other recipes. */
 const EFFECTS_MAX = 10
+/** The number of `--include` options in one piece of advice. For more directories, it names their common ancestor. */
+const INCLUSIONS_MAX = 10
 
 export function effectsText(steps: readonly RevertStep[], found: SparedRecipes, nowMs: number): string {
   const effects: { readonly path: string; readonly text: string }[] = []
@@ -52,10 +55,8 @@ export function effectsText(steps: readonly RevertStep[], found: SparedRecipes, 
 }
 
 /** Says what a revert leaves out or cannot bring back. Options are relative to `chroot`, which is `/` if there is none. */
-export function adviceText(
-  { leftOut, sequential, displaced, replaced, uncertain, laterLosses, recipes }: SparedRecipes,
-  chroot: string,
-): string {
+export function adviceText(found: SparedRecipes, chroot: string): string {
+  const { leftOut, sequential, displaced, replaced, uncertain, laterLosses, recipes } = found
   const argument = (path: string): string => optionArgument(path, chroot)
   const lines: string[] = []
   const list = (title: string, items: readonly { readonly path: string }[]): void => {
@@ -74,8 +75,7 @@ export function adviceText(
   if (leftOut[0] !== undefined) lines.push(`To revert one of them too, add --include ${argument(leftOut[0].path)}`)
   const queues = uncertain.map((path) => recipes.get(path) ?? { path })
   list(`Left out ${queues.length} ${queues.length === 1 ? 'job' : 'jobs'} that may have run or been deleted, in`, queues)
-  if (queues[0] !== undefined)
-    lines.push(`To bring back a queue's jobs, and delete its newer ones, add --include ${argument(queues[0].path)}`)
+  lines.push(...inclusionAdvice("To bring back these queues' jobs, and delete their newer ones", queues, leftOut, chroot))
   list(
     'Deleted jobs that do not return, since new jobs have their names (read them with get --at)',
     displaced.map((path) => ({ path })),
@@ -91,9 +91,34 @@ export function adviceText(
     )
   const sumOf = (field: 'newCount' | 'goneCount'): number => sequential.reduce((sum, directory) => sum + directory[field], 0)
   list(`Left out sequential nodes, which may be jobs (${sumOf('newCount')} new, ${sumOf('goneCount')} gone), in`, sequential)
-  if (sequential[0] !== undefined)
-    lines.push(`To delete the new ones and bring back the others, add --include ${argument(sequential[0].path)}`)
+  lines.push(...inclusionAdvice('To delete the new ones and bring back the others', sequential, leftOut, chroot))
+  const returning = [...new Set(returningJobs(found).map((path) => recipes.get(path)?.path ?? parentPath(path)))]
+  if (returning.length > 0) {
+    lines.push(
+      `Sequential nodes come back, and would be doubled if they were moved elsewhere, in: ${truncatedPathList(returning)}`,
+    )
+  }
   return lines.map((line) => `${line}\n`).join('')
+}
+
+/** Covers all of the directories. A job may have been moved between them, and to include only one would lose or double it. */
+function inclusionAdvice(
+  purpose: string,
+  directories: readonly { readonly path: string }[],
+  leftOut: readonly Recipe[],
+  chroot: string,
+): string[] {
+  const paths = [...new Set(directories.map(({ path }) => path))]
+  if (paths.length === 0) return []
+  const tops = paths.length > INCLUSIONS_MAX ? [commonAncestor(paths)] : paths
+  const options = tops.map((path) => `--include ${optionArgument(path, chroot)}`)
+  const lines = [`${purpose}, add ${options.join(' ')}`]
+  const others = leftOut.filter(({ path }) => !paths.includes(path) && tops.some((top) => isAtOrBelow(path, top)))
+  if (others.length > 0) {
+    const list = truncatedPathList(others.map(({ path }) => path))
+    lines.push(`That also reverts these queues, schedules and counters, unless you name them with --except: ${list}`)
+  }
+  return lines
 }
 
 function compareText(left: string, right: string): number {

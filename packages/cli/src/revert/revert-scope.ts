@@ -41,6 +41,13 @@ export function isAtOrBelow(path: string, top: string): boolean {
   return top === '/' || path === top || path.startsWith(`${top}/`)
 }
 
+/** The deepest node that has all of `paths` at or below it. */
+export function commonAncestor(paths: readonly string[]): string {
+  let top = paths[0] ?? '/'
+  for (const path of paths) while (!isAtOrBelow(path, top)) top = parentPath(top)
+  return top
+}
+
 export function withAncestors(paths: Iterable<string>): Set<string> {
   const all = new Set<string>()
   for (const path of paths) {

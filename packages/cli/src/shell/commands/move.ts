@@ -1,4 +1,5 @@
 import { parentPath } from '@tskeeper/protocol'
+import { pluralize } from '../../backup/restore-summary.ts'
 import { ShellError } from '../../command/shell-error.ts'
 import { applyPlan } from '../../subtree/apply-plan.ts'
 import type { ChangePlan, PlanStep } from '../../subtree/change-plan.ts'
@@ -57,7 +58,7 @@ async function move(call: CommandInvocation, outer: CommandContext): Promise<Com
     const plan = await planSubtreeCopy(subtree, await withContainers(source, nodes, context), source)
     const closed = await writeCopy(subtree, plan, context, copyingAgain)
     const copied = await withPartialChangeReport(target.path, async (recordChanges) => {
-      recordChanges(`copied ${nodes.size} nodes, and deleted none\n${STALE_NODES}\nTo finish, ${copyingAgain}`)
+      recordChanges(`copied ${pluralize(nodes.size, 'node')}, and deleted none\n${STALE_NODES}\nTo finish, ${copyingAgain}`)
       const { nodes: again } = await verifyCopy(source, target, { context, hasAcl, isDeep: true, closed })
       refuseChangedChildren(source, nodes, again, hasCounters)
       await quotas.setOnTarget()
@@ -84,7 +85,9 @@ async function move(call: CommandInvocation, outer: CommandContext): Promise<Com
     }
     await applyPlan(source.client, { steps, mayOpenParents: true, report }, context)
     await withPartialChangeReport(source.path, (recordChanges) => {
-      recordChanges(`moved ${copied.size} nodes\nTo finish, remove the source's quotas with ${deleteQuotaAdvice(source)}`)
+      recordChanges(
+        `moved ${pluralize(copied.size, 'node')}\nTo finish, remove the source's quotas with ${deleteQuotaAdvice(source)}`,
+      )
       return quotas.deleteFromSource()
     })
     return { out: [`Moved ${copied.size} nodes`], json: { source: from, target: to, moved: copied.size } }

@@ -1,0 +1,96 @@
+// Finds a job that was moved out of the reverted subtree, and that a revert would double. The copy can be anywhere, and to read all
+// changes since the target moment would cost too much. But a move creates its copies just before it deletes their sources, and in the
+// same session. So the search reads a bounded number of changes before the last deletion. The plan warns of the moves that it misses.
+
+import { isSameNodeData } from '@tskeeper/history/tree-difference'
+import { baseName, parentPath } from '@tskeeper/protocol'
+import { shownText } from '@tskeeper/protocol/basics'
+import { CommandError } from '../command/command-error.ts'
+import { queryHistory } from '../history/query-history.ts'
+import { ignoreErrorCodes } from '../subtree/tree-walk.ts'
+import { returningJobs } from './moved-jobs.ts'
+import { isAtOrBelow, optionArgument } from './revert-scope.ts'
+import { type RevertRequest, type RevertSource, withoutHistoryWarnings } from './revert-source.ts'
+import type { SparedRecipes } from './spare-recipes.ts'
+
+/** The number of changes that the search reads in addition to a copy and a deletion for each node of the subtree. */
+const OTHER_CHANGES_MAX = 1000
+
+/** A node that was created outside the subtree. */
+interface Copy {
+  readonly path: string
+  /** The returning jobs of the same name that the same session has deleted. */
+  readonly sources: readonly string[]
+  /** The transaction that created the node. */
+  readonly zxid: number
+}
+
+/** Why the revert must not run, or null. Options are relative to `chroot`, which is `/` if there is none. */
+export async function movedOutsideRefusal(
+  found: SparedRecipes,
+  source: RevertSource,
+  request: RevertRequest,
+  chroot: string,
+): Promise<string | null> {
+  for (const copy of await readCopies(found, source, request)) {
+    const job = await sourceOf(copy, found, request)
+    if (job === null) continue
+    const directory = parentPath(job)
+    const oldPlace = directory === request.path || found.trees.now.has(directory) ? job : directory
+    return [
+      `Nothing was changed: ${shownText(job)} seems to have been moved to ${shownText(copy.path)}, ` +
+        `outside ${shownText(request.path)}, and this revert would leave the job in both places.`,
+      'To undo the move, first move the jobs back with mv, or delete their copies',
+      `To leave the job in the new place, add --except ${optionArgument(oldPlace, chroot)}`,
+    ].join('\n')
+  }
+  return null
+}
+
+async function readCopies(
+  found: SparedRecipes,
+  source: RevertSource,
+  { path: root, environment }: RevertRequest,
+): Promise<Copy[]> {
+  const jobs = new Set(returningJobs(found))
+  const lastZxid = jobs.values().reduce((last, job) => Math.max(last, found.history.deletions.get(job) ?? 0), 0)
+  if (lastZxid === 0 || root === '/') return []
+  const query = {
+    ask: 'changes',
+    path: '/',
+    isRecursive: true,
+    since: { zxid: source.zxid },
+    until: { zxid: lastZxid },
+    countMax: 2 * source.nodes.size + OTHER_CHANGES_MAX,
+    jobs: 'names',
+  } as const
+  // Both maps are keyed by the session and the node's name, which repeats in every directory.
+  const deleted = new Map<string, string[]>()
+  const created = new Map<string, Omit<Copy, 'sources'>[]>()
+  try {
+    for await (const item of queryHistory(source.location, query, withoutHistoryWarnings(environment))) {
+      if (item.item !== 'change' || item.change.zxid <= source.zxid) continue
+      const { path, deed, zxid, sessionId } = item.change
+      const key = `${sessionId}/${baseName(path)}`
+      if (deed.type === 'deleted' && jobs.has(path)) deleted.getOrInsert(key, []).push(path)
+      if (deed.type === 'created' && !isAtOrBelow(path, root)) created.getOrInsert(key, []).push({ path, zxid })
+    }
+  } catch (error) {
+    // A corrupt log, or a user who may read only the subtree, must not prevent a revert.
+    if (!(error instanceof CommandError)) throw error
+  }
+  return [...created].flatMap(([key, copies]) => copies.map((copy) => ({ sources: deleted.get(key) ?? [], ...copy })))
+}
+
+/** Null if the node is gone, or is a copy of none of its `sources`. */
+async function sourceOf(
+  { path, sources, zxid }: Copy,
+  { trees }: SparedRecipes,
+  { client }: RevertRequest,
+): Promise<string | null> {
+  if (sources.length === 0) return null
+  const live = await client.get(path).catch(ignoreErrorCodes('NO_NODE', 'NO_AUTH'))
+  if (live == null || Number(live.stat.czxid) !== zxid) return null
+  // A copy that a client has written to since can have any data.
+  return sources.find((job) => live.stat.version !== 0 || isSameNodeData(trees.past.get(job)?.data ?? null, live.data)) ?? null
+}
