@@ -122,9 +122,7 @@ class JobEnd {
 
   async #commitWithRetries(): Promise<void> {
     const commit = async (): Promise<void> => {
-      const orphan = this.#orphan
-      this.#orphan = undefined
-      if (orphan !== undefined) await this.#createDirectoryOf(orphan)
+      if (this.#orphan !== undefined) await this.#createDirectoryOf(this.#orphan)
       await this.#commit()
     }
     for (let failures = 1; ; failures += 1) {
@@ -132,6 +130,7 @@ class JobEnd {
         if (this.#optional.reason !== null) return await commit()
         return await withFreedQuota(this.#zk, this.#queue.home.paths.queue, 'move an entry', { ownClaims: 1 }, commit)
       } catch (error) {
+        this.#orphan = undefined
         this.#isInDoubt ||= isZooKeeperError(error) && error.mayHaveBeenApplied
         if (this.#changeTransaction(error, failures)) continue
         if (this.#job.attached?.refusal) throw error
