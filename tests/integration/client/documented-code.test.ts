@@ -1,6 +1,7 @@
 // Compiles the code in the documentation as part of a strict project, and runs the examples for programmers.
 
 import { execFile } from 'node:child_process'
+import { channel } from 'node:diagnostics_channel'
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join, posix, sep } from 'node:path'
@@ -295,7 +296,13 @@ test("the guide's HTTP handler answers with a result or a failure, and its shipm
 
 test("the guide's stored result can be polled, and its metrics count that job", async () => {
   const zk = await exampleClient()
+  // The example subscribes for the life of its process, which other tests share.
+  const ends = channel('tskeeper:queue:job:end')
+  const subscriptions = vi.spyOn(Object.getPrototypeOf(ends), 'subscribe')
+  onTestFinished(() => subscriptions.mockRestore())
   const serveMetrics = await startExample('Histogram', { zk }, 'serveMetrics')
+  const [[listener] = []] = subscriptions.mock.calls
+  onTestFinished(() => expect(ends.unsubscribe(listener as () => void)).toBe(true))
   const { promise: converted, resolve } = Promise.withResolvers<string>()
   const convert = vi.fn(() => converted)
   const statusOf = await startExample('statusOf', { zk, convert }, 'statusOf')

@@ -30,7 +30,9 @@ describe.each(CLIENTS)('with %s', (_, options) => {
     const other = new FifoQueue(await world.client(), '/jobs')
     await other.put('job')
     const first = await new FifoQueue(await world.proxied(options), '/jobs').take()
-    await interrupt(world, world.proxy.loseReplyTo(Opcode.delete), first.release(), () => other.take())
+    // A claim that the leader has granted is deleted in a transaction, with its check.
+    const loss = Promise.race([world.proxy.loseReplyTo(Opcode.multi), world.proxy.loseReplyTo(Opcode.delete)])
+    await interrupt(world, loss, first.release(), () => other.take())
     expect(await other.poll()).toBeNull()
   })
 

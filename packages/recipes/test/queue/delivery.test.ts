@@ -11,7 +11,13 @@ const ATTEMPT: Attempt = {
 }
 const IN_DOUBT: Delivery = { kind: 'in doubt', attempt: ATTEMPT }
 
-const refused = (index: number, code: ErrorCode): TransactionError => new TransactionError(code, 'refused', {}, index, [])
+const OPERATION_COUNT = 4
+
+function refused(index: number, code: ErrorCode): TransactionError {
+  const partCodes = Array.from({ length: OPERATION_COUNT }, (_, each) => (each === index ? code : 'RUNTIME_INCONSISTENCY'))
+  return new TransactionError(code, 'refused', {}, index, partCodes)
+}
+
 const lost = (mayHaveBeenApplied: boolean): ZooKeeperError =>
   new ZooKeeperError('CONNECTION_LOSS', 'lost', { mayHaveBeenApplied })
 
