@@ -48,7 +48,7 @@ export async function answerer(queue: QueueAddress): Promise<object> {
     const { Worker } = loadBullmq(queue.bullmq)
     const connection = redisConnectionOf(queue.address)
     const options = { connection, concurrency: CALLS_MAX, removeOnComplete: { count: BULLMQ_KEPT_JOBS } }
-    new Worker(queue.name, async (job) => resultOf(job.data), options)
+    void new Worker(queue.name, async (job) => resultOf(job.data), options)
   }
   return {}
 }

@@ -248,7 +248,8 @@ test('an acknowledgement directly before close ends a retried job that has no la
   await queue.put('job')
   await (await queue.take()).retry({ delayMs: 0 })
   const zk = await world.client(QUIET)
-  await Promise.all([(await lengthsOf(zk).take()).acknowledge(), zk.close()])
+  const job = await lengthsOf(zk).take()
+  await Promise.all([job.acknowledge(), zk.close()])
   expect(await queue.size()).toBe(0)
 })
 
