@@ -48,7 +48,8 @@ export class ByteReader {
     return this.end - this.position
   }
 
-  private take(length: number): number {
+  /** Passes over `length` bytes, and returns where they begin. */
+  take(length: number): number {
     const at = this.position
     if (length > this.end - at) throw new DecodeError(`${length} bytes wanted, ${this.end - at} left`, at)
     this.position = at + length

@@ -71,6 +71,12 @@ class Block {
     return this.rows[index] as number
   }
 
+  /** -1 if the block does not have the row. */
+  indexOf(row: number): number {
+    const index = this.rows.indexOf(row)
+    return index < this.length ? index : -1
+  }
+
   insert(index: number, row: number): void {
     if (this.length === this.rows.length) {
       const larger = new Uint32Array(Math.min(BLOCK_ROWS, 2 * this.length))
@@ -123,6 +129,8 @@ export class RowList {
   private readonly rows: JobRows
   /** A block is empty only if it is the only one. */
   private blocks: Block[] = []
+  /** The block in which `positionOf` has last found a job by searching. Only a guess, because blocks come and go. */
+  private recentBlockIndex = 0
 
   constructor(rows: JobRows, rules: ListRules) {
     this.rows = rows
@@ -292,15 +300,23 @@ export class RowList {
 
   // --- positions -------------------------------------------------------------------------------
 
-  /** Where a job of the list is. An equal one may precede it: while an index loads, a deleted job can meet its namesake. */
-  private positionOf(job: JobRow): Position {
-    let { blockIndex, index } = this.placeFor(job)
-    for (;;) {
-      const block = this.blocks[blockIndex]
-      assert(block !== undefined, 'a list must have the row that it changes')
-      for (; index < block.length; index++) if (block.rowAt(index) === job.row) return { blockIndex, index }
-      blockIndex += 1
-      index = 0
+  /** Where a job of the list is. It is mostly near the front, or near the previous one, and a scan of numbers is cheaper than a search. */
+  private positionOf({ row }: JobRow): Position {
+    return this.positionIn(0, row) ?? this.positionIn(this.recentBlockIndex, row) ?? this.searchFor(row)
+  }
+
+  private positionIn(blockIndex: number, row: number): Position | null {
+    const index = this.blocks[blockIndex]?.indexOf(row) ?? -1
+    return index === -1 ? null : { blockIndex, index }
+  }
+
+  /** Equal jobs may precede the row: while an index loads, a deleted job can meet its namesake. */
+  private searchFor(row: number): Position {
+    for (let { blockIndex } = this.placeFor(this.rows.at(row)); ; blockIndex++) {
+      assert(blockIndex < this.blocks.length, 'a list must have the row that it changes')
+      this.recentBlockIndex = blockIndex
+      const position = this.positionIn(blockIndex, row)
+      if (position !== null) return position
     }
   }
 

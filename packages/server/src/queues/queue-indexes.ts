@@ -137,12 +137,13 @@ export class QueueIndexes implements TreeChangeListener {
     const { nodes } = this.database.tree
     const parent = nodes.getInt(node, NodeField.PARENT)
     const candidates = parent === 0 ? undefined : this.byHash.get(nodes.getInt(parent, NodeField.PATH_HASH))
-    return (
-      candidates?.filter(({ use, directory }) => {
-        const { view, bytes } = use.queue.prefixes[directory]
-        return nodes.hasPath(parent, view, 0, bytes.length - 1)
-      }) ?? NO_USES
-    )
+    if (candidates === undefined) return NO_USES
+    const isParent = ({ use, directory }: UsedDirectory): boolean => {
+      const { view, bytes } = use.queue.prefixes[directory]
+      return nodes.hasPath(parent, view, 0, bytes.length - 1)
+    }
+    // Equal hashes are rare, and this runs a dozen times for each job, so it avoids a new array.
+    return candidates.every(isParent) ? candidates : candidates.filter(isParent)
   }
 
   // --- building and dropping -------------------------------------------------------------------

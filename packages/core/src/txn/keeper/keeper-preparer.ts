@@ -119,18 +119,26 @@ export class ClickHouseKeeperPreparer {
     const { changes, stat } = this
     const { nodes } = changes.view.tree
     const version = input.readInt()
-    const expected = STAT_FIELD_BYTES.map((size) => (size === 8 ? input.readLong() : BigInt(input.readInt())))
+    const expectedAt = input.take(STAT_BYTES)
     if (node === 0) return ErrorCode.NO_NODE
     if (!changes.isAllowed(node, Perm.read)) return ErrorCode.NO_AUTH
     if (version !== -1 && version !== nodes.getInt(node, VERSION)) return ErrorCode.BAD_VERSION
     stat.reset()
     nodes.writeStat(node, stat)
-    let at = 0
-    for (const [index, size] of STAT_FIELD_BYTES.entries()) {
-      const actual = size === 8 ? stat.view.getBigInt64(at) : BigInt(stat.view.getInt32(at))
-      if (expected[index] !== -1n && expected[index] !== actual) return ErrorCode.BAD_VERSION
-      at += size
-    }
-    return ErrorCode.OK
+    return matchesStat(input.view, expectedAt, stat.view) ? ErrorCode.OK : ErrorCode.BAD_VERSION
   }
+}
+
+/** A field of -1 matches any value. Each job's end has this check, so it compares the halves of a long, and allocates no BigInt. */
+function matchesStat(expected: DataView, expectedAt: number, actual: DataView): boolean {
+  let at = 0
+  for (const size of STAT_FIELD_BYTES) {
+    const lowAt = at + size - 4
+    const high = expected.getInt32(expectedAt + at)
+    const low = expected.getInt32(expectedAt + lowAt)
+    const isIgnored = high === -1 && low === -1
+    if (!isIgnored && (high !== actual.getInt32(at) || low !== actual.getInt32(lowAt))) return false
+    at += size
+  }
+  return true
 }
