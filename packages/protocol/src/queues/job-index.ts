@@ -243,18 +243,21 @@ export class JobIndex {
   }
 
   private settleInGroup(job: JobRow): void {
+    if (job.state === RowState.absent) {
+      this.listAs(job, RowState.absent)
+      this.passTurn(job.groupHash)
+      return
+    }
     const head = this.headOf(job.groupHash)
     const isHead = head?.row === job.row
     const isBehindHead = head !== undefined && !isHead && compareInGroup(head, job) < 0
     this.listAs(job, isBehindHead && job.state === RowState.free ? RowState.heldBack : job.state)
-    const isGone = job.state === RowState.absent
-    if (isHead && isGone) this.passTurn(job.groupHash)
     // A retry deletes the head, and then creates it again, ahead of the job that has just got the turn.
-    const isNewHead = !isHead && !isBehindHead && !isGone
+    const isNewHead = !isHead && !isBehindHead
     if (isNewHead && head?.listedAs === RowState.free) this.listAs(head, RowState.heldBack)
   }
 
-  /** The group's new head joins the end of its rank, so that groups take turns. */
+  /** If the group has a new head, that joins the end of its rank, so that groups take turns. */
   private passTurn(groupHash: number): void {
     const head = this.headOf(groupHash)
     if (head?.listedAs !== RowState.heldBack) return

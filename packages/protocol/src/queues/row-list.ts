@@ -143,7 +143,9 @@ export class RowList {
   // --- reading ---------------------------------------------------------------------------------
 
   first(boundary?: Boundary): JobRow | undefined {
-    return this.from(boundary).next().value
+    const { blockIndex, index } = this.locate(boundary)
+    const block = this.blocks[blockIndex]
+    return block !== undefined && index < block.length ? this.jobAt(block, index) : undefined
   }
 
   /** The jobs from a boundary on, or all. */
