@@ -27,6 +27,7 @@ import {
   measureEnsembleStatus,
 } from '../survey/ensemble-status.ts'
 import { adminUnavailableReason, findEnsemble } from '../survey/find-ensemble.ts'
+import { pluralize } from '../text/pluralize.ts'
 import {
   backupPath,
   backupsBefore,
@@ -37,7 +38,6 @@ import {
   writeBackup,
 } from './backup-files.ts'
 import { hasAppendedBackup } from './backup-input.ts'
-import { pluralize } from './restore-summary.ts'
 import { makeWorkDirectory } from './work-directory.ts'
 
 /** The timeout for the start of the response. It is long, because the member first writes the whole snapshot. */

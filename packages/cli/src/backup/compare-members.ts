@@ -5,6 +5,7 @@
 import { epochOf } from '@tskeeper/protocol/basics'
 import type { Environment } from '../command/environment.ts'
 import type { MemberInfo } from '../survey/ensemble-info.ts'
+import { pluralize } from '../text/pluralize.ts'
 import type { RestoreArguments } from './restore-options.ts'
 import {
   fillUnknownMemberStatuses,
@@ -14,7 +15,6 @@ import {
   restoredDigestAt,
   withoutStrangers,
 } from './restore-status.ts'
-import { pluralize } from './restore-summary.ts'
 
 const ATTEMPTS = 40
 const PAUSE_MS = 250

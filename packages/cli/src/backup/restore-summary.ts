@@ -1,6 +1,7 @@
 // The summary that `tskeeper restore` prints before it asks for confirmation.
 
 import type { Backup } from '@tskeeper/server/internal/offline/backup-reader'
+import { pluralize } from '../text/pluralize.ts'
 import { timeText } from '../text/time-arguments.ts'
 import type { MemberRestoreStatus, RestoreStatus } from './restore-status.ts'
 
@@ -49,10 +50,6 @@ function memberText({ id, address, is_voter, state, problem, node_count }: Membe
   if (state === 'up') return node_count === null ? what : `${what}, ${pluralize(node_count, 'node')}`
   if (state === 'unknown') return `${what}: ${problem}`
   return `${what}, but is away (${problem}): it gets the backup from the others when it is back`
-}
-
-export function pluralize(count: number, what: string): string {
-  return count === 1 ? `1 ${what}` : `${count} ${what}s`
 }
 
 function ageText(ageMs: number): string {

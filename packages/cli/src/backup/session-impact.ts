@@ -1,9 +1,9 @@
 // Predicts what a restore does to sessions. The leader decides at the moment of the restore: see `restored-sessions.ts`.
 
 import type { Backup } from '@tskeeper/server/internal/offline/backup-reader'
+import { pluralize } from '../text/pluralize.ts'
 import type { RestoreArguments } from './restore-options.ts'
 import type { RestoreStatus } from './restore-status.ts'
-import { pluralize } from './restore-summary.ts'
 
 const RISK = 'a released lock can return and never become free, and a holder can lose its lock unawares'
 

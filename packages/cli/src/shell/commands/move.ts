@@ -1,5 +1,4 @@
 import { parentPath } from '@tskeeper/protocol'
-import { pluralize } from '../../backup/restore-summary.ts'
 import { ShellError } from '../../command/shell-error.ts'
 import { applyPlan } from '../../subtree/apply-plan.ts'
 import type { ChangePlan, PlanStep } from '../../subtree/change-plan.ts'
@@ -8,6 +7,7 @@ import { absolutePathUnder, collectSubtree, type NodeRecordWithStat } from '../.
 import { COUNTERS_OPTION_HELP } from '../../subtree/sequence-counters.ts'
 import { runInterruptibly } from '../../subtree/signal-interruption.ts'
 import { forEachConcurrently, ignoreErrorCodes } from '../../subtree/tree-walk.ts'
+import { pluralize } from '../../text/pluralize.ts'
 import type { CommandContext, CommandInvocation, CommandResult, ShellCommand } from '../command.ts'
 import { withPartialChangeReport } from '../partial-change-report.ts'
 import { connectToNodeRef, refuseTargetInSource } from '../subtree/node-ref.ts'
