@@ -126,10 +126,14 @@ test('a long reason or name does not squeeze the other columns of its table', as
     await queue.put('{"to":"ann@example.com"}')
     await (await queue.take()).fail({ reason })
   }
+  const retries = new FifoQueue(client, '/wordy/retries')
+  await retries.put('{}', { group: 'ann' })
+  await (await retries.take()).retry({ delayMs: 3_600_000, reason: 'has refused the message' })
   await using _lease = await new Lock(client, '/wordy/locks/orders', { data: long }).acquire()
   for (const [name, hash, cells] of [
     ['failed-jobs', '#/tree/wordy/mails?jobs=failed', 'tbody th a, .payload code'],
     ['queue', '#/tree/wordy/mails', 'tbody th a'],
+    ['last-error', '#/tree/wordy/retries?jobs=delayed', '[data-label="Last error"] > *'],
     ['locks', '#/tree/wordy/locks', 'tbody th a, [data-label=Kind]'],
     ['lock', '#/tree/wordy/locks/orders', '[data-label=Session] code'],
   ] as const) {
