@@ -10,7 +10,7 @@ import { queryHistory } from '../history/query-history.ts'
 import { ignoreErrorCodes } from '../subtree/tree-walk.ts'
 import { returningJobs } from './moved-jobs.ts'
 import { isAtOrBelow, optionArgument } from './revert-scope.ts'
-import { type RevertRequest, type RevertSource, withoutHistoryWarnings } from './revert-source.ts'
+import { prunedPaths, type RevertRequest, type RevertSource, withoutHistoryWarnings } from './revert-source.ts'
 import type { SparedRecipes } from './spare-recipes.ts'
 
 /** The number of changes that the search reads in addition to a copy and a deletion for each node of the subtree. */
@@ -50,10 +50,17 @@ export async function movedOutsideRefusal(
 async function readCopies(
   found: SparedRecipes,
   source: RevertSource,
-  { path: root, environment }: RevertRequest,
+  { path: root, scope, environment }: RevertRequest,
 ): Promise<Copy[]> {
-  const jobs = new Set(returningJobs(found))
-  const lastZxid = jobs.values().reduce((last, job) => Math.max(last, found.history.deletions.get(job) ?? 0), 0)
+  // The key is the session and the node's name, which repeats in every directory.
+  const deleted = new Map<string, string[]>()
+  let lastZxid = 0
+  for (const job of returningJobs(found)) {
+    const deletion = found.history.deletions.get(job)
+    if (deletion === undefined) continue
+    deleted.getOrInsert(`${deletion.sessionId}/${baseName(job)}`, []).push(job)
+    lastZxid = Math.max(lastZxid, deletion.zxid)
+  }
   if (lastZxid === 0 || root === '/') return []
   const query = {
     ask: 'changes',
@@ -62,24 +69,22 @@ async function readCopies(
     since: { zxid: source.zxid },
     until: { zxid: lastZxid },
     countMax: 2 * source.nodes.size + OTHER_CHANGES_MAX,
+    pruned: prunedPaths(scope, [root]),
     jobs: 'names',
   } as const
-  // Both maps are keyed by the session and the node's name, which repeats in every directory.
-  const deleted = new Map<string, string[]>()
-  const created = new Map<string, Omit<Copy, 'sources'>[]>()
+  const copies: Copy[] = []
   try {
     for await (const item of queryHistory(source.location, query, withoutHistoryWarnings(environment))) {
       if (item.item !== 'change' || item.change.zxid <= source.zxid) continue
       const { path, deed, zxid, sessionId } = item.change
-      const key = `${sessionId}/${baseName(path)}`
-      if (deed.type === 'deleted' && jobs.has(path)) deleted.getOrInsert(key, []).push(path)
-      if (deed.type === 'created' && !isAtOrBelow(path, root)) created.getOrInsert(key, []).push({ path, zxid })
+      const sources = deleted.get(`${sessionId}/${baseName(path)}`)
+      if (sources !== undefined && deed.type === 'created' && !isAtOrBelow(path, root)) copies.push({ path, sources, zxid })
     }
   } catch (error) {
     // A corrupt log, or a user who may read only the subtree, must not prevent a revert.
     if (!(error instanceof CommandError)) throw error
   }
-  return [...created].flatMap(([key, copies]) => copies.map((copy) => ({ sources: deleted.get(key) ?? [], ...copy })))
+  return copies
 }
 
 /** Null if the node is gone, or is a copy of none of its `sources`. */
@@ -88,7 +93,6 @@ async function sourceOf(
   { trees }: SparedRecipes,
   { client }: RevertRequest,
 ): Promise<string | null> {
-  if (sources.length === 0) return null
   const live = await client.get(path).catch(ignoreErrorCodes('NO_NODE', 'NO_AUTH'))
   if (live == null || Number(live.stat.czxid) !== zxid) return null
   // A copy that a client has written to since can have any data.

@@ -18,8 +18,8 @@ export class RecipeHistory {
   readonly created: Map<string, JobNode> = new Map()
   /** The past nodes that the servers removed because they were empty. */
   readonly drained: Set<string> = new Set()
-  /** The zxid at which a client last deleted each node. */
-  readonly deletions: Map<string, number> = new Map()
+  /** When and by which session each node was last deleted. Deletions by the servers do not count. */
+  readonly deletions: Map<string, Pick<Change, 'zxid' | 'sessionId'>> = new Map()
   /** The zxid at which each past node was last created again with its past data, as by an earlier revert. */
   readonly returns: Map<string, number> = new Map()
   /** The nodes below which an `AtomicCounter` or an `AtomicValue` has put its marker. */
@@ -77,7 +77,7 @@ export class RecipeHistory {
     for (const path of deleted) if (counterOfChildName(baseName(path)) > 0) claimedAtOnce.add(parentPath(path))
     const isFinished = (claim: string): boolean => (deleted.has(claim) && !isRecursive) || claimedAtOnce.has(parentPath(claim))
     for (const change of changes) {
-      const { path, deed, zxid } = change
+      const { path, deed, zxid, sessionId } = change
       if (WRITER_MARKER.test(baseName(path))) this.marked.add(parentPath(path))
       this.noteChangedJob(change)
       if ('data' in deed) this.raise(path, deed.data)
@@ -92,7 +92,8 @@ export class RecipeHistory {
       if (deed.type !== 'deleted') continue
       if (deed.by === 'servers' && past !== undefined) this.drained.add(path)
       else this.drained.delete(path)
-      if (deed.by !== 'servers' && deed.by !== 'session' && !this.deletions.has(path)) this.deletions.set(path, zxid)
+      if (deed.by !== 'servers' && deed.by !== 'session' && !this.deletions.has(path))
+        this.deletions.set(path, { zxid, sessionId })
       if (job === null || this.endings.has(job.identity) || !this.trees.includes(claimOf(path))) continue
       this.endings.set(job.identity, isFinished(claimOf(path)) ? 'finished' : 'deleted')
     }

@@ -155,8 +155,8 @@ function decideInQueue(path: string, queue: Recipe, above: Decision | undefined,
  */
 function isDeletedSetting(path: string, queue: Recipe, { deletions }: RecipeHistory): boolean {
   if (parentPath(path) !== queue.path || ![PAUSE_NODE, LIMITS_NODE, ADMISSIONS_NODE].includes(baseName(path))) return false
-  const queueZxid = deletions.get(queue.path)
-  const settingZxid = deletions.get(path)
+  const queueZxid = deletions.get(queue.path)?.zxid
+  const settingZxid = deletions.get(path)?.zxid
   // A later deletion was meant, such as a `resume` after an earlier revert.
   return queueZxid !== undefined && settingZxid !== undefined && settingZxid <= queueZxid
 }
@@ -265,7 +265,7 @@ function findLaterLosses({ trees, history, scope }: Facts, isReplaced: (job: Job
   }
   const losses = new Map<string, LaterLoss>()
   // Deletions are newest first, so each recipe ends up with its earliest.
-  for (const [path, zxid] of deletions) {
+  for (const [path, { zxid }] of deletions) {
     const recipe = trees.includes(path) ? loserOf(path) : null
     if (recipe === null || isNamed(path, recipe, scope)) continue
     // An earlier deletion of the same job only renamed it.
