@@ -32,6 +32,7 @@ import { isHiddenByDns, notServingReason } from '../survey/ensemble-info.ts'
 import { countsTowardQuorum } from '../survey/ensemble-status.ts'
 import { discoverySeedsOf } from '../survey/find-ensemble.ts'
 import type { DiscoverySeeds } from '../survey/query-ensemble.ts'
+import { pluralize } from '../text/pluralize.ts'
 import { parseTimeoutSeconds } from '../text/time-arguments.ts'
 import { type JoiningMember, planNewMember, serverLineOf, writeMemberFolder } from './new-member.ts'
 import { DEFAULT_ARCHIVE_RETENTION, planArchiveMember, validateRetainOption } from './plan-archive-member.ts'
@@ -486,9 +487,8 @@ While no further voter may fail, each restart interrupts the service.`
     const [has, tolerates] = outcome === 'done' ? ['has', 'tolerates'] : ['will have', 'tolerate']
     const now =
       upCount === voterCount ? '' : ` Only ${upCount} of them are up, so ${spareCount === 0 ? 'no' : spareCount} more may fail.`
-    const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
     this.environment.out(
-      `${text}\nThe ensemble ${has} ${counted(voterCount, 'voter')}, and ${tolerates} ${counted(toleratedFailures, 'failure')}.${now}\n`,
+      `${text}\nThe ensemble ${has} ${pluralize(voterCount, 'voter')}, and ${tolerates} ${pluralize(toleratedFailures, 'failure')}.${now}\n`,
     )
     if (outcome === 'done' && !this.options.archive)
       this.environment.out("Check that TSKEEPER_SERVER and the clients' connect strings name the present members.\n")

@@ -7,6 +7,7 @@ import type { DelayQueue } from '@tskeeper/recipes'
 import { CommandError } from '../command/command-error.ts'
 import { askConfirmation } from '../command/confirmation.ts'
 import type { Environment } from '../command/environment.ts'
+import { pluralize } from '../text/pluralize.ts'
 import { explainedJobText, foundJobJson } from './job-list.ts'
 import { maintenanceOf } from './recipe-search.ts'
 
@@ -169,7 +170,7 @@ function resultText(path: string, verb: string, ids: readonly string[], { json }
 }
 
 function jobCountText(count: number): string {
-  return `${count} ${count === 1 ? 'job' : 'jobs'}`
+  return pluralize(count, 'job')
 }
 
 function goneText(path: string, job: string): string {

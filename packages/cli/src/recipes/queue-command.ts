@@ -8,6 +8,7 @@ import {
   DEAD_LETTER_DIRECTORY,
   ENTRIES_DIRECTORY,
   FLAT_JOB,
+  GROUP_LENGTH_MAX,
   LIMIT_MAX,
   LIMITS_NODE,
   parseJobName,
@@ -38,7 +39,6 @@ const RUNNING_MAX = 50
 const QUEUES_MAX = 50
 const PAGE_JOBS = 50
 const LIMITS_REMEDY = 'Set both limits again, as in --running-max 5 --rate none'
-const GROUP_LENGTH_MAX = 100
 /** Options that users of other queues try. */
 const OTHER_SPELLINGS = new Map([
   ['--retry', '--requeue JOB or --requeue all retries failed jobs, and --run-now JOB ends the wait for a retry'],

@@ -35,6 +35,7 @@ import { runInterruptibly } from '../subtree/signal-interruption.ts'
 import { truncatedPathList } from '../subtree/subtree-diff.ts'
 import { forEachConcurrently, ignoreErrorCodes } from '../subtree/tree-walk.ts'
 import { toShellError } from '../text/error-text.ts'
+import { pluralize } from '../text/pluralize.ts'
 import { CLOCK_SKEW_TOLERANCE_MS, POINT_IN_TIME_HELP, parsePointInTime, timeText } from '../text/time-arguments.ts'
 import { applyRevert, checkRevertSteps } from './apply-revert.ts'
 import { movedJobRefusal } from './moved-jobs.ts'
@@ -309,7 +310,7 @@ function show(
 }
 
 function outcomeText({ doneCount, changed, overwritten }: PlanOutcome): string {
-  const lines = [doneCount === 1 ? 'Reverted 1 node.' : `Reverted ${doneCount} nodes.`]
+  const lines = [`Reverted ${pluralize(doneCount, 'node')}.`]
   if (changed.length > 0) lines.push(`Skipped, since another client has changed them meanwhile: ${truncatedPathList(changed)}`)
   for (const { path, zxid } of overwritten) {
     lines.push(

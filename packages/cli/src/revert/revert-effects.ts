@@ -5,6 +5,7 @@ import { baseName, parentPath } from '@tskeeper/protocol'
 import { hexText, shownText } from '@tskeeper/protocol/basics'
 import { dueMs, LIMITS_NODE, PAUSE_NODE, parsePauseDuration, pauseRestMs, TIMED_PAUSE_NODE } from '@tskeeper/protocol/layouts'
 import { truncatedPathList } from '../subtree/subtree-diff.ts'
+import { pluralize } from '../text/pluralize.ts'
 import { timeText } from '../text/time-arguments.ts'
 import { returningJobs } from './moved-jobs.ts'
 import { claimOf, type JobNode, jobNodeAt, type Recipe, type RevertedTrees, stateNumberOf } from './recipe-nodes.ts'
@@ -74,7 +75,7 @@ export function adviceText(found: SparedRecipes, chroot: string): string {
     )
   if (leftOut[0] !== undefined) lines.push(`To revert one of them too, add --include ${argument(leftOut[0].path)}`)
   const queues = uncertain.map((path) => recipes.get(path) ?? { path })
-  list(`Left out ${queues.length} ${queues.length === 1 ? 'job' : 'jobs'} that may have run or been deleted, in`, queues)
+  list(`Left out ${pluralize(queues.length, 'job')} that may have run or been deleted, in`, queues)
   lines.push(...inclusionAdvice("To bring back these queues' jobs, and delete their newer ones", queues, leftOut, chroot))
   list(
     'Deleted jobs that do not return, since new jobs have their names (read them with get --at)',

@@ -100,6 +100,8 @@ export function keyPrefix(key: string): string {
   return `key=${escaped(key)}=`
 }
 
+export const GROUP_LENGTH_MAX = 100
+
 /** Like `keyPrefix`, for a group. */
 export function groupPrefix(group: string): string {
   return `${GROUP}${escaped(group)}=`

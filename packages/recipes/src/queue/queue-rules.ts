@@ -49,7 +49,7 @@ function nameRule(lengthMax: number): Rule {
 }
 
 const KEY = { deduplicationKey: nameRule(200) }
-const GROUP = { group: nameRule(100) }
+const GROUP = { group: nameRule(layouts.GROUP_LENGTH_MAX) }
 const BY_KEY = rules.options<{ deduplicationKey: string }>({ deduplicationKey: rules.required(KEY.deduplicationKey) })
 const JOB_FORMS = "a job's id or the path that put has returned"
 const JOBS: Rule = {
