@@ -1,7 +1,8 @@
-// Leaves parts of a subtree out of an answer, so that a revert does not download what it will not change. A filter only saves
+// Leaves nodes and changes out of an answer, so that a revert does not download what it does not need. A filter only saves
 // work: a server may ignore it.
 
 import { baseName, childPath, parentPath } from '@tskeeper/protocol'
+import { hexText } from '@tskeeper/protocol/basics'
 import { ENTRIES_DIRECTORY, FLAT_JOB, parseJobName } from '@tskeeper/protocol/layouts'
 import type { Change } from './node-change.ts'
 import type { PastNode } from './past-tree.ts'
@@ -14,6 +15,8 @@ export interface AnswerFilter {
    * no ACLs.
    */
   readonly jobs?: 'names' | 'none' | undefined
+  /** Only the changes of these sessions are wanted. The ids are in hexadecimal, as `hexText` writes them. */
+  readonly sessions?: readonly string[] | undefined
 }
 
 /** Whether the node is named like a job. Outside a directory of entries, it is a job only if it has no children. */
@@ -38,8 +41,9 @@ export function childrenWithoutJobs(tree: { node(path: string): PastNode | null 
 }
 
 /** Null if the filter drops the change. */
-export function filterChange(change: Change, { pruned = [], jobs }: AnswerFilter): Change | null {
+export function filterChange(change: Change, { pruned = [], jobs, sessions }: AnswerFilter): Change | null {
   const { path, deed } = change
+  if (sessions?.includes(hexText(change.sessionId)) === false) return null
   if (pruned.some((top) => path.startsWith(`${top}/`))) return null
   if (!('data' in deed) || !(pruned.includes(path) || (jobs !== undefined && hasJobName(path)))) return change
   return { ...change, deed: deed.type === 'created' ? { ...deed, data: null, acl: [] } : { ...deed, data: null } }

@@ -880,6 +880,23 @@ test.each([
   expect(await valuesBelow(zk, '/app/todo')).toEqual(['pay17'])
 })
 
+test.each(['--admin', '--data'] as const)(
+  'a revert finds a move out of its path behind many later writes (%s)',
+  async (source) => {
+    await using stage = await start({}, source)
+    const { zk } = stage
+    const put = producer(zk, 'job-')
+    await put('pay17', '/app/todo')
+    await put('pay18', '/app/later')
+    const to = await stage.mistake()
+    await stage.run(['shell', 'mv', '/app/todo', '/elsewhere'])
+    await Promise.all(Array.from({ length: 3000 }, () => zk.create('/busy-', '', { mode: 'persistent-sequential' })))
+    await zk.delete('/app/later', { recursive: true })
+    const { code, error } = await stage.run(stage.argsOf('/app', to))
+    expect([code, error]).toEqual([1, expect.stringContaining('moved to /elsewhere/job-0000000000')])
+  },
+)
+
 test("another session's equal job outside the path stops no revert, and the plan warns of moves", async () => {
   await using stage = await start()
   const put = producer(stage.zk, 'job-')

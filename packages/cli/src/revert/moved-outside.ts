@@ -1,10 +1,10 @@
-// Finds a job that was moved out of the reverted subtree, and that a revert would double. The copy can be anywhere, and to read all
-// changes since the target moment would cost too much. But a move creates its copies just before it deletes their sources, and in the
-// same session. So the search reads a bounded number of changes before the last deletion. The plan warns of the moves that it misses.
+// Finds a job that was moved out of the reverted subtree, and that a revert would double. The copy can be anywhere. But a move creates
+// its copies before it deletes their sources, and in the same session. So the search reads the changes of the sessions that have deleted
+// jobs. The plan warns of the moves that it misses.
 
 import { isSameNodeData } from '@tskeeper/history/tree-difference'
 import { baseName, parentPath } from '@tskeeper/protocol'
-import { shownText } from '@tskeeper/protocol/basics'
+import { hexText, shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
 import { queryHistory } from '../history/query-history.ts'
 import { ignoreErrorCodes } from '../subtree/tree-walk.ts'
@@ -13,8 +13,8 @@ import { isAtOrBelow, optionArgument } from './revert-scope.ts'
 import { prunedPaths, type RevertRequest, type RevertSource, withoutHistoryWarnings } from './revert-source.ts'
 import type { SparedRecipes } from './spare-recipes.ts'
 
-/** The number of changes that the search reads in addition to a copy and a deletion for each node of the subtree. */
-const OTHER_CHANGES_MAX = 1000
+/** A query is part of a URL. With more sessions, the search reads the changes of all. */
+const NAMED_SESSIONS_MAX = 100
 
 /** A node that was created outside the subtree. */
 interface Copy {
@@ -54,11 +54,13 @@ async function readCopies(
 ): Promise<Copy[]> {
   // The key is the session and the node's name, which repeats in every directory.
   const deleted = new Map<string, string[]>()
+  const sessions = new Set<string>()
   let lastZxid = 0
   for (const job of returningJobs(found)) {
     const deletion = found.history.deletions.get(job)
     if (deletion === undefined) continue
     deleted.getOrInsert(`${deletion.sessionId}/${baseName(job)}`, []).push(job)
+    sessions.add(hexText(deletion.sessionId))
     lastZxid = Math.max(lastZxid, deletion.zxid)
   }
   if (lastZxid === 0 || root === '/') return []
@@ -68,9 +70,10 @@ async function readCopies(
     isRecursive: true,
     since: { zxid: source.zxid },
     until: { zxid: lastZxid },
-    countMax: 2 * source.nodes.size + OTHER_CHANGES_MAX,
+    countMax: null,
     pruned: prunedPaths(scope, [root]),
     jobs: 'names',
+    sessions: sessions.size <= NAMED_SESSIONS_MAX ? [...sessions] : undefined,
   } as const
   const copies: Copy[] = []
   try {

@@ -36,17 +36,16 @@ function parseQuestion(text: string): HistoryQuery | null {
   const isJournal = field('ask') === 'journal'
   const path = field('path') ?? (isJournal ? '/' : null)
   if (typeof path !== 'string' || validatePath(path) !== null) return null
-  if (isJournal) {
-    const sessions = field('sessions')
-    return Array.isArray(sessions) && sessions.every((id) => typeof id === 'string') ? { ask: 'journal', sessions, path } : null
-  }
+  const sessions = field('sessions') ?? undefined
+  if (sessions !== undefined && !isStringArray(sessions)) return null
+  if (isJournal) return sessions === undefined ? null : { ask: 'journal', sessions, path }
   const moments = ['since', 'until', 'at', 'from', 'to'].map((name) => field(name))
   if (!moments.every((moment) => moment === null || isMoment(moment))) return null
   const [since = null, until = null, at = null, from = null, to = null] = moments
   const countMax = field('countMax')
   const pruned = field('pruned') ?? []
   const jobs = field('jobs') ?? undefined
-  if (!Array.isArray(pruned) || !pruned.every((each) => typeof each === 'string')) return null
+  if (!isStringArray(pruned)) return null
   if (jobs !== undefined && jobs !== 'names' && jobs !== 'none') return null
   switch (field('ask')) {
     case 'changes':
@@ -60,6 +59,7 @@ function parseQuestion(text: string): HistoryQuery | null {
         countMax: countMax as number | null,
         pruned,
         jobs,
+        sessions,
       }
     case 'story':
       return { ask: 'story', path, until }
@@ -70,6 +70,10 @@ function parseQuestion(text: string): HistoryQuery | null {
     default:
       return null
   }
+}
+
+function isStringArray(value: unknown): value is string[] {
+  return Array.isArray(value) && value.every((each) => typeof each === 'string')
 }
 
 function isMoment(value: unknown): value is Moment {
