@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { type Acl, OPEN_ACL, Perm, silentLogger, type ZooKeeper } from '@tskeeper/client'
 import { expect, onTestFinished, test } from 'vitest'
 import { WITHOUT_PIN } from '../../../packages/cli/src/subtree/pin-options.ts'
+import { UNWATCHED_MS } from '../../../packages/recipes/src/lock/node-lease.ts'
 import { SUPER_DIGEST, SUPER_IDENTITY } from '../../support/process-ensemble.ts'
 import { removeServerDirectory, startServer } from '../../support/server-process.ts'
 import { TcpProxy } from '../../support/tcp-proxy.ts'
@@ -60,23 +61,28 @@ class Deployment {
     return this.instances[index]?.tasks.size ?? 0
   }
 
-  /** Starts the first instance, and waits until it is fully occupied. */
+  /** Starts the first instance, and waits until it is fully occupied and watches its leases. */
   async open(): Promise<void> {
     await this.proxy.listen()
     await this.operator.addAuth('digest', SUPER_IDENTITY)
     await this.operator.create(this.root, '')
     await this.feed()
-    this.start(this.proxy.port)
+    const zk = this.start(this.proxy.port)
     await until(
       () => this.tasksOf(0) === (this.program.slots ?? 1),
       () => `the start of ${this.program.block[1]} (${this.states})`,
       PATIENCE_MS,
     )
+    // A lease whose watch is refused ends, in every release. So a failure must not race with the first watch. Timers fire in order, and
+    // so do a session's requests.
+    await sleep(2 * UNWATCHED_MS)
+    await zk.sync()
   }
 
-  start(port: number = this.side.port): void {
+  start(port: number = this.side.port): ZooKeeper {
     const zk = this.connect(`127.0.0.1:${port}${this.root}`)
     this.instances.push(new Instance(this.code, this.side.libraries, zk, this.shutdown.signal))
+    return zk
   }
 
   async feed(): Promise<void> {

@@ -253,7 +253,7 @@ test.each([
 test('through a chroot, a subtree without a quota needs no permission on the quotas', async () => {
   await using stage = await start(['create -p /tenant/a', 'setAcl /zookeeper/quota ip:192.0.2.1:r'])
   await using inside = await ShellStage.connect(`${stage.address}/tenant`, {})
-  expect(await inside.ask('mv /a /b')).toBe('Moved 1 nodes\n')
+  expect(await inside.ask('mv /a /b')).toBe('Moved 1 node\n')
 })
 
 test('cp -f raises the counter of a node that never had a child', async () => {

@@ -154,8 +154,8 @@ export class LeaseAudit implements DeletionListener {
   }
 }
 
-export function nodeGoneError(path: string, cause?: unknown): ZooKeeperError {
-  return new ZooKeeperError('NO_NODE', `another client deleted ${path}`, { path, cause })
+export function nodeGoneError(path: string): ZooKeeperError {
+  return new ZooKeeperError('NO_NODE', `another client deleted ${path}`, { path })
 }
 
 function unconfirmedError(path: string, cause?: unknown): ZooKeeperError {

@@ -14,6 +14,7 @@ import { isZooKeeperError, retries, type TimerHandle, ZooKeeperError } from '@ts
 import * as checks from '@tskeeper/client/internal/argument-checks'
 import { withCallerFrames } from '@tskeeper/client/internal/caller-stack'
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'
+import { messageOf } from '@tskeeper/protocol/basics'
 import { LEASE_METHOD_SIGNATURES } from '../argument-rules.ts'
 import { childPath } from '../nodes/directory.ts'
 import { awaitCleanup, type CleanupOptions } from '../session/cancellation.ts'
@@ -124,7 +125,7 @@ export class NodeLease implements InnerLease {
   watchNow(): void {
     if (this.#watchTimer === null) return
     this.#cancelWatchTimer()
-    if (!this.isOver) this.#guard().catch((error: unknown) => this.#lose(asLoss(error, this.path)))
+    if (!this.isOver) this.#guard().catch((error: unknown) => this.#lose(lossOfFailedWatch(error, this.path)))
   }
 
   /** Records that the node is gone, so that `release` does not delete a newer node at the same path. */
@@ -286,8 +287,11 @@ function nullIfMissing(error: unknown): null {
   throw error
 }
 
-function asLoss(error: unknown, path: string): unknown {
-  return isContenderLost(error)
-    ? new ZooKeeperError('SESSION_EXPIRED', 'the session has expired', { cause: error })
-    : nodeGoneError(path, error)
+/** A holder that cannot watch its node would miss a deletion, so it must assume one. */
+function lossOfFailedWatch(cause: unknown, path: string): ZooKeeperError {
+  if (isContenderLost(cause)) return new ZooKeeperError('SESSION_EXPIRED', 'the session has expired', { cause })
+  return new ZooKeeperError('NO_NODE', `${path} counts as deleted, because it cannot be watched: ${messageOf(cause)}`, {
+    path,
+    cause,
+  })
 }

@@ -1,10 +1,10 @@
 // When a lease begins to watch its node, and what its release sends in each state of the node.
 
-import { nodeRuntime, OPEN_ACL, type ZooKeeper } from '@tskeeper/client'
+import { nodeRuntime, OPEN_ACL, Perm, type ZooKeeper } from '@tskeeper/client'
 import { expect, test, vi } from 'vitest'
 import { NodeLease } from '../../src/lock/node-lease.ts'
 import type { ContenderNode } from '../../src/wait-queue/contender-node.ts'
-import { World } from '../support/test-world.ts'
+import { until, World } from '../support/test-world.ts'
 import { traced } from '../support/trips.ts'
 
 async function createNode(zk: ZooKeeper): Promise<ContenderNode> {
@@ -28,6 +28,20 @@ test.each([
   after.mockClear()
   await using _ = new NodeLease(ageMs === undefined ? node : { ...node, grantedAtMs: 1_000 - ageMs })
   expect(after.mock.calls.map(([ms]) => ms)).toEqual([delayMs])
+})
+
+test('a lease that may not read its node ends and names the refusal, because it would miss a deletion', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const node = await createNode(zk)
+  await zk.setAcl('/a', [{ scheme: 'world', id: 'anyone', perms: Perm.all & ~Perm.read }])
+  await using lease = new NodeLease(node)
+  await until(() => lease.isOver)
+  expect(lease.signal.reason).toMatchObject({
+    code: 'NO_NODE',
+    message: expect.stringMatching(/^\/a counts as deleted, because it cannot be watched: .*NO_AUTH/),
+    cause: { code: 'NO_AUTH' },
+  })
 })
 
 test.each<[string, (lease: NodeLease, zk: ZooKeeper) => unknown, string[]]>([

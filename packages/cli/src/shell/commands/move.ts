@@ -90,7 +90,7 @@ async function move(call: CommandInvocation, outer: CommandContext): Promise<Com
       )
       return quotas.deleteFromSource()
     })
-    return { out: [`Moved ${copied.size} nodes`], json: { source: from, target: to, moved: copied.size } }
+    return { out: [`Moved ${pluralize(copied.size, 'node')}`], json: { source: from, target: to, moved: copied.size } }
   })
 }
 
