@@ -243,11 +243,7 @@ export class JobIndex {
   }
 
   private settleInGroup(job: JobRow): void {
-    if (job.state === RowState.absent) {
-      this.listAs(job, RowState.absent)
-      this.passTurn(job.groupHash)
-      return
-    }
+    if (job.state === RowState.absent) return this.leaveGroup(job)
     const head = this.headOf(job.groupHash)
     const isHead = head?.row === job.row
     const isBehindHead = head !== undefined && !isHead && compareInGroup(head, job) < 0
@@ -257,11 +253,18 @@ export class JobIndex {
     if (isNewHead && head?.listedAs === RowState.free) this.listAs(head, RowState.heldBack)
   }
 
-  /** If the group has a new head, that joins the end of its rank, so that groups take turns. */
-  private passTurn(groupHash: number): void {
-    const head = this.headOf(groupHash)
-    if (head?.listedAs !== RowState.heldBack) return
-    const last = this.inPlace.before((other) => other.rank > head.rank).next().value
+  private leaveGroup(job: JobRow): void {
+    // A job that came and went while the index loaded is in no list.
+    if (job.listedAs === RowState.absent) return
+    const { previous, next } = this.byGroup.neighboursOf(job)
+    const wasHead = previous?.groupHash !== job.groupHash
+    this.listAs(job, RowState.absent)
+    if (wasHead && next?.groupHash === job.groupHash && next.listedAs === RowState.heldBack) this.giveTurn(next)
+  }
+
+  /** A group's new head joins the end of its rank, so that groups take turns. */
+  private giveTurn(head: JobRow): void {
+    const last = this.inPlace.lastBefore((other) => other.rank > head.rank)
     if (last?.rank === head.rank) head.turn = Math.max(head.turn, last.turn + TURN_STEP)
     head.joinedMs = Math.max(head.joinedMs, this.nowMs())
     this.listAs(head, RowState.free)

@@ -148,6 +148,25 @@ export class RowList {
     return block !== undefined && index < block.length ? this.jobAt(block, index) : undefined
   }
 
+  /** The last job before a boundary. It is quickest if that is the list's last job. */
+  lastBefore(boundary: Boundary): JobRow | undefined {
+    if (this.size === 0) return undefined
+    const last = this.lastJobOf(this.blocks.length - 1)
+    return boundary(last) ? this.before(boundary).next().value : last
+  }
+
+  /** The jobs on both sides of a job of the list. */
+  neighboursOf(job: JobRow): { readonly previous: JobRow | undefined; readonly next: JobRow | undefined } {
+    const { blockIndex, index } = this.positionOf(job)
+    const block = this.blockAt(blockIndex)
+    const nextBlock = this.blocks[blockIndex + 1]
+    const endOfPreviousBlock = (): JobRow | undefined => (blockIndex === 0 ? undefined : this.lastJobOf(blockIndex - 1))
+    return {
+      previous: index > 0 ? this.jobAt(block, index - 1) : endOfPreviousBlock(),
+      next: index + 1 < block.length ? this.jobAt(block, index + 1) : nextBlock && this.jobAt(nextBlock, 0),
+    }
+  }
+
   /** The jobs from a boundary on, or all. */
   *from(boundary?: Boundary): Generator<JobRow, undefined> {
     const start = this.locate(boundary)
@@ -312,9 +331,12 @@ export class RowList {
     return index === -1 ? null : { blockIndex, index }
   }
 
-  /** Equal jobs may precede the row: while an index loads, a deleted job can meet its namesake. */
+  /**
+   * Compares jobs only to find the block. Within it, comparisons would miss the processor's cache, which a scan of numbers does not. Equal
+   * jobs may precede the row: while an index loads, a deleted job can meet its namesake.
+   */
   private searchFor(row: number): Position {
-    for (let { blockIndex } = this.placeFor(this.rows.at(row)); ; blockIndex++) {
+    for (let blockIndex = this.blockIndexOf(this.boundaryAt(this.rows.at(row))); ; blockIndex++) {
       assert(blockIndex < this.blocks.length, 'a list must have the row that it changes')
       this.recentBlockIndex = blockIndex
       const position = this.positionIn(blockIndex, row)
@@ -324,24 +346,34 @@ export class RowList {
 
   /** Where a job belongs. */
   private placeFor(job: JobRow): Position {
-    const isNotBefore = (other: JobRow): boolean => other.row === job.row || this.compare(other, job) >= 0
+    const isNotBefore = this.boundaryAt(job)
     // Queues nearly always lose their first job, and gain a last one.
     if (this.size === 0 || isNotBefore(this.jobAt(this.blockAt(0), 0))) return START
     const blockIndex = this.blocks.length - 1
-    const last = this.blockAt(blockIndex)
-    if (!isNotBefore(this.jobAt(last, last.length - 1))) return { blockIndex, index: last.length }
+    if (!isNotBefore(this.lastJobOf(blockIndex))) return { blockIndex, index: this.blockAt(blockIndex).length }
     return this.locate(isNotBefore)
+  }
+
+  private boundaryAt(job: JobRow): Boundary {
+    return (other) => other.row === job.row || this.compare(other, job) >= 0
   }
 
   /** The position of the first job that passes, or else the end of the last block. */
   private locate(boundary: Boundary | undefined): Position {
     if (boundary === undefined || this.size === 0) return START
-    const blockIndex = firstIndex(this.blocks.length - 1, (at) => {
-      const block = this.blockAt(at)
-      return boundary(this.jobAt(block, block.length - 1))
-    })
+    const blockIndex = this.blockIndexOf(boundary)
     const block = this.blockAt(blockIndex)
     return { blockIndex, index: firstIndex(block.length, (at) => boundary(this.jobAt(block, at))) }
+  }
+
+  /** The block of the first job that passes, or else the last block. */
+  private blockIndexOf(boundary: Boundary): number {
+    return firstIndex(this.blocks.length - 1, (at) => boundary(this.lastJobOf(at)))
+  }
+
+  private lastJobOf(blockIndex: number): JobRow {
+    const block = this.blockAt(blockIndex)
+    return this.jobAt(block, block.length - 1)
   }
 
   private blockAt(blockIndex: number): Block {

@@ -31,7 +31,8 @@ export interface NodeFinder {
 
 export type Directory = 'queue' | 'entries' | 'claims' | 'groups'
 
-const scratch = new ByteWriter(256)
+/** Large enough that writing a job's usual path need not measure it first. */
+const scratch = new ByteWriter(2048)
 
 export class ServedQueue implements NodeFinder {
   readonly index: JobIndex
