@@ -297,7 +297,7 @@ function clientOf<T, R>(queue: Queue<T, R>): ZooKeeper {
  * queue. The manual's "Edge cases of the guarantees" has the exceptions, and the permissions that producers need for this.
  *
  * **Traffic.** A worker asks the leader for as many jobs as it has free slots, up to 64. After waiting for 100 ms, it starts with one job
- * again, so that idle workers share a burst. Waiting creates no queue. The server wakes as many workers as there is work for, and they
+ * again, so that idle workers share a burst. Waiting creates no queue, unless `acl` protects it. The server wakes as many workers as there is work for, and they
  * look again three times per session timeout. Servers also answer counts, pages and lookups, so a client's traffic and memory do not grow
  * with the backlog, which is tested up to a million jobs.
  *

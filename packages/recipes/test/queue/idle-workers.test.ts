@@ -99,6 +99,38 @@ test('a queue is as closed as its producer makes it, even if a worker without th
     await expect(anonymous.children(path)).rejects.toMatchObject({ code: 'NO_AUTH' })
 })
 
+test('an idle worker with the option acl keeps its queue protected, and lets it go when it stops', async () => {
+  await using world = await World.start({ 'znode.container.checkIntervalMs': '50' })
+  const owner = await world.client({ ...APP, sessionTimeoutMs: 1_500 })
+  const anonymous = new FifoQueue(await world.client(), '/mails')
+  const queue = new FifoQueue(owner, '/mails', { acl: CREATOR_ALL_ACL })
+  const stop = new AbortController()
+  const working = queue.process(() => {}, { signal: stop.signal })
+  const isUnused = async () => (await owner.exists('/mails/entries'))?.cversion === 0
+  await until(isUnused)
+  await expect(anonymous.put('forged')).rejects.toMatchObject({ code: 'NO_AUTH' })
+  const producer = await world.client(APP)
+  await new FifoQueue(producer, '/mails', { acl: CREATOR_ALL_ACL }).put('mail')
+  await producer.close()
+  await until(isUnused)
+  await expect(anonymous.put('forged')).rejects.toMatchObject({ code: 'NO_AUTH' })
+  stop.abort()
+  await working
+  await until(async () => (await owner.exists('/mails')) === null)
+})
+
+test('a worker with the option acl that may not create its queue waits for the producer', async () => {
+  await using world = await World.start({})
+  const admin = await world.client(APP)
+  await admin.create('/shop', '', { acl: [...CREATOR_ALL_ACL, { scheme: 'world', id: 'anyone', perms: Perm.read }] })
+  const worker = await world.client({ auth: [{ scheme: 'digest', auth: 'worker:secret' }] })
+  const watching = untilWatching(worker)
+  const taking = new FifoQueue(worker, '/shop/mails', { acl: CREATOR_ALL_ACL }).take()
+  await watching
+  await new FifoQueue(admin, '/shop/mails').put('mail')
+  expect(await taking).toMatchObject({ attempt: 1 })
+})
+
 test('whoever may finish jobs may also claim them in a directory of claims that another worker has created', async () => {
   await using world = await World.start({})
   const admin = await world.client(APP)

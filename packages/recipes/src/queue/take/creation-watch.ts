@@ -1,7 +1,7 @@
 // Lets a client's calls wait until a producer creates a queue's directory of jobs.
 //
-// A worker must not create it: the directory would get the worker's ACL in place of the producer's, and a mistyped path would look like
-// a queue. A watch from `exists` works on every server.
+// A worker without the option `acl` must not create it: the directory would be open, whatever the producer's ACL, and a mistyped path
+// would look like a queue. A watch from `exists` works on every server.
 
 import type { ZooKeeper } from '@tskeeper/client'
 import { hooksOf } from '@tskeeper/client/internal/recipe-hooks'

@@ -14,6 +14,7 @@ import { LeaderRoute } from '../leader/leader-route.ts'
 import { WaitingCall } from '../leader/member-wait-queue.ts'
 import { QuotaStandstill } from '../quota-reserve.ts'
 import type { JobClaims } from './job-claims.ts'
+import { JobsDirectory } from './jobs-directory.ts'
 import type { SourceQueue } from './source-queue.ts'
 import {
   findingOf,
@@ -56,6 +57,7 @@ interface Call {
 export class TakeLoop {
   readonly #zk: ZooKeeper
   readonly #queue: SourceQueue
+  readonly #jobsDirectory: JobsDirectory
   readonly #named: NamedClaims
   readonly #leader: LeaderRoute
   readonly #listing: ListingRoute
@@ -65,6 +67,7 @@ export class TakeLoop {
   constructor(queue: SourceQueue, claims: JobClaims, transactions: ClaimTransactions) {
     this.#zk = queue.home.zk
     this.#queue = queue
+    this.#jobsDirectory = new JobsDirectory(queue.home, queue.acl)
     this.#named = new NamedClaims(queue, claims, transactions)
     this.#leader = new LeaderRoute(queue, claims)
     this.#listing = new ListingRoute(queue, transactions, this.#named)
@@ -126,6 +129,7 @@ export class TakeLoop {
       const { finding, jobs } = await this.#tryStep(call)
       const next = nextState(call.state, finding, this.#hasExtension)
       if (jobs !== undefined) {
+        this.#jobsDirectory.noteUsed()
         this.#queue.claimsDirectory.noteUsed()
         this.#last = { state: next, atMs: this.#zk.runtime.clock.monotonicMs() }
         return jobs
@@ -201,13 +205,17 @@ export class TakeLoop {
     const { home } = this.#queue
     slots.rest?.()
     await checkRootExists(this.#zk, signal)
+    await this.#jobsDirectory.protect(signal)
     await home.shared.creationWatch.wait(this.#zk, home.paths.entries, signal)
     return { finding: 'again' }
   }
 
   /** Throws the error unless the call can go on. */
   async #stepAfter(error: unknown, call: Call): Promise<Step> {
-    if (call.signal.aborted) this.#queue.claimsDirectory.giveUp()
+    if (call.signal.aborted) {
+      this.#jobsDirectory.giveUp()
+      this.#queue.claimsDirectory.giveUp()
+    }
     const finding = findingOf(error, call.state, this.#zk.state !== 'expired')
     if (finding === null) throw error
     const isClaimRefused = finding === 'no space' && !isJoiningState(call.state)
