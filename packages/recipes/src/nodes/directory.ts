@@ -161,7 +161,10 @@ export async function isContainer(zk: ZooKeeper, path: string, signal: AbortSign
 async function pinIfWritten(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<void> {
   try {
     const stat = await retryAcrossSessions(zk, null, () => zk.exists(path))
-    if (stat !== null && stat.version !== 0 && (await isContainer(zk, path, null)) !== false) await pinOrWarn(zk, path, acl)
+    if (stat === null || stat.version === 0) return
+    const answer = await isContainer(zk, path, null)
+    // An empty write may only count, as in a queue's receipts. If it was a value, its writer has asked for the type too, and pinned it.
+    if (answer === null || (answer && stat.dataLength > 0)) await pinOrWarn(zk, path, acl)
   } catch (error) {
     loggerOf(zk).debug('could not check whether a new directory holds a value', { path, error })
   }

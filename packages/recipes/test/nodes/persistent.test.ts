@@ -99,6 +99,17 @@ test('a value written to a new container before its first child is not deleted w
   expect((await zk.get('/value')).text()).toBe('kept')
 })
 
+test("a new container is not pinned if a client only raises its version, as keyed puts do with a queue's receipts", async () => {
+  await using world = await World.start(EAGER_CLEANUP)
+  const zk = await world.client()
+  await createInDirectory(zk, '/receipts', OPEN_ACL, null, async () => {
+    await zk.create('/receipts/child')
+    await zk.set('/receipts', '')
+  })
+  await untilCleanedUp(zk)
+  expect(await zk.children('/receipts', WITH_PIN)).toEqual(['child'])
+})
+
 test('values that predate the lock, and empty nodes without children, are not pinned', async () => {
   await using world = await World.start(EAGER_CLEANUP)
   const zk = await world.client()
