@@ -112,6 +112,12 @@ async function queryMember(view: ServerView, ensemble: EnsembleView, member: Mem
       : `the configuration does not name its client port: append the port to the line server.${member.id}, for example ;2181`
     return { member, address, state: 'unknown', problem, report: null }
   }
+  // With TLS, each member may keep a plain port on its own loopback address. This server would then ask itself.
+  const own = ensemble.membership.members.get(ensemble.serverId)?.client
+  if (own != null && addressText(own) === address) {
+    const problem = `its client address ${address} is that of this server, too. ${TLS_ADVICE}`
+    return { member, address, state: 'unknown', problem, report: null }
+  }
   const reply = await queryOther(endpoint, outside)
   // A TLS port times out or disconnects on a four-letter word. If this server's `server.N` line names its TLS port, the other members'
   // lines probably do too.

@@ -122,3 +122,9 @@ test('a member whose TLS port hangs up does not count as down, unlike one whose 
   const { members } = await collectEnsembleStatus(view, { network: networkOf({ 'b:2281': '' }), timers: new ManualTimers() })
   expect(members.map(({ state }) => state)).toEqual(['up', 'unknown', 'silent'])
 })
+
+test('a server does not take its own answer for that of a member with the same loopback address', async () => {
+  const lines = 'server.1=a:1:2;127.0.0.1:2181\nserver.2=b:1:2;127.0.0.1:2181\nserver.3=a:3:4;127.0.0.1:2183'
+  const { members } = await survey(lines, { '127.0.0.1:2181': report('follower', 1), '127.0.0.1:2183': report('leader', 1) })
+  expect(members.map(({ state }) => state)).toEqual(['up', 'unknown', 'up'])
+})
