@@ -379,6 +379,34 @@ test("no members' password is generated if the settings configure one", async ()
   expect(await render(`settings=# ${line}`)).toContain('members-password')
 })
 
+test("an upgrade keeps the members' password that the pods have, and only an ensemble without pods gets a new one", async () => {
+  // Without machines no pod starts, and the StatefulSet shows the result at once.
+  await cluster.start(0)
+  const deploy = (values: string) => cluster.helm('upgrade', '--install', 'zk', CHART, '--reset-values', '--set', values)
+  const path = '{.spec.template.spec.volumes[?(@.name=="members-password")].secret.secretName}'
+  const secretInUse = () => cluster.kubectl('get', 'statefulset', SET, `--output=jsonpath=${path}`)
+  const orphanPods = async () => {
+    await cluster.until(() => cluster.kubectl('get', 'pod', `${SET}-2`))
+    await cluster.kubectl('delete', 'statefulset', SET, '--cascade=orphan')
+  }
+  await expect(deploy('commonLabels.team=not a label')).rejects.toThrow('not a label')
+  await deploy(CURRENT)
+  expect(await secretInUse()).toBe(MEMBERS_SECRET)
+  await orphanPods()
+  await cluster.kubectl('delete', 'secret', MEMBERS_SECRET)
+  await expect(deploy(CURRENT)).rejects.toThrow(`the Secret ${MEMBERS_SECRET} is missing`)
+  await deploy(`${CURRENT},members.existingSecret=mine`)
+  await deploy(CURRENT)
+  expect(await secretInUse()).toBe('mine')
+
+  await uninstall()
+  await deploy(`${CURRENT},settings=quorum.auth.enableSasl=false`)
+  await cluster.kubectl('create', 'secret', 'generic', MEMBERS_SECRET, '--from-literal=password=of-an-earlier-installation')
+  await orphanPods()
+  await deploy(CURRENT)
+  expect(await secretInUse()).toBe('')
+})
+
 test("a running ensemble gets a members' password in three upgrades", async () => {
   await cluster.start(3)
   const timing = 'settings=tickTime=2000\ninitLimit=30\nsyncLimit=5'

@@ -90,6 +90,11 @@ test("rendered manifests take the members' password from the Secret that the use
   expect(pod).toMatchObject({ containers: [{ env: expect.arrayContaining([variable]) }] })
 })
 
+test("settings that turn off the members' named password are refused", () => {
+  const { exitCode, error } = renderChart('--set', 'members.existingSecret=mine,settings=quorum.auth.enableSasl=false')
+  expect([exitCode, error]).toEqual([1, expect.stringContaining('would let anybody join')])
+})
+
 test('the state ConfigMap has no data that an upgrade could reset, and is the only one that the pods may change', () => {
   const state = objects().find(({ metadata }) => metadata.name === 'tskeeper-state')
   expect(state).toEqual({ apiVersion: 'v1', kind: 'ConfigMap', metadata: expect.anything() })

@@ -1,27 +1,43 @@
-{{- /* The name of the Secret with the members' password; empty if the chart gives them none. */ -}}
+{{- /*
+The name of the Secret with the members' password; empty if the chart gives them none. A member with a password cannot join members
+without one, so a running ensemble keeps what it has, and only a new one gets a generated password. Without a cluster (`helm template`,
+Argo CD) `lookup` finds nothing, not even an empty list. A random password would then differ in each output, so there is none.
+*/ -}}
 {{- define "tskeeper.membersSecret" -}}
-{{ (.Values.members | default dict).existingSecret | default (include "tskeeper.generatedMembersSecret" .) }}
+{{- $named := (.Values.members | default dict).existingSecret -}}
+{{- $running := include "tskeeper.runningPodSpec" . | fromJson -}}
+{{- if $named -}}
+  {{- $named -}}
+{{- else if $running -}}
+  {{- range $running.volumes -}}
+    {{- if eq .name "members-password" }}{{ dig "secret" "secretName" "" . }}{{ end -}}
+  {{- end -}}
+{{- else if not (include "tskeeper.hasQuorumAuthSettings" .) -}}
+  {{- if lookup "v1" "Secret" .Release.Namespace "" }}{{ include "tskeeper.name" . }}-members{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{- /* The name of the generated Secret; empty if the release has none. */ -}}
+{{- define "tskeeper.generatedMembersSecret" -}}
+{{- $name := printf "%s-members" (include "tskeeper.name" .) -}}
+{{- $isNamed := (.Values.members | default dict).existingSecret -}}
+{{- if and (not $isNamed) (eq (include "tskeeper.membersSecret" .) $name) }}{{ $name }}{{ end -}}
 {{- end -}}
 
 {{- /*
-The name of the generated Secret; empty if the release has none. A member with a password cannot join members without one, so a
-running ensemble keeps what its StatefulSet has, and only a new installation gets a password. Without a cluster (`helm template`,
-Argo CD) `lookup` finds nothing, not even an empty list. A random password would then differ in each output, so there is none.
+The spec of the ensemble's pods as JSON; an empty object if the cluster has none. To change a claim template, operators delete the
+StatefulSet and leave its pods running.
 */ -}}
-{{- define "tskeeper.generatedMembersSecret" -}}
-{{- $name := printf "%s-members" (include "tskeeper.name" .) -}}
-{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "tskeeper.name" .) -}}
-{{- if (.Values.members | default dict).existingSecret -}}
-{{- else if $set -}}
-  {{- range $set.spec.template.spec.volumes -}}
-    {{- if and (eq .name "members-password") (eq (dig "secret" "secretName" "" .) $name) }}{{ $name }}{{ end -}}
+{{- define "tskeeper.runningPodSpec" -}}
+{{- $name := include "tskeeper.name" . -}}
+{{- $spec := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "template" "spec" dict -}}
+{{- range until 9 -}}
+  {{- if not $spec -}}
+    {{- $pod := lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name .) -}}
+    {{- if not (dig "metadata" "deletionTimestamp" "" $pod) }}{{ $spec = dig "spec" dict $pod }}{{ end -}}
   {{- end -}}
-{{- else if .Release.IsUpgrade -}}
-  {{- /* To change a claim template, operators delete the StatefulSet and leave its pods running. */ -}}
-  {{- if lookup "v1" "Secret" .Release.Namespace $name }}{{ $name }}{{ end -}}
-{{- else if not (include "tskeeper.hasQuorumAuthSettings" .) -}}
-  {{- if lookup "v1" "Secret" .Release.Namespace "" }}{{ $name }}{{ end -}}
 {{- end -}}
+{{- toJson $spec -}}
 {{- end -}}
 
 {{- /* Not empty if `settings`, `settingsSecret` or a flag in `environment` has a key that begins with quorum.auth. */ -}}

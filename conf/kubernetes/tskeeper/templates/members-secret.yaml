@@ -1,6 +1,6 @@
 {{- with include "tskeeper.generatedMembersSecret" . }}
 {{- $old := lookup "v1" "Secret" $.Release.Namespace . }}
-{{- $isInUse := lookup "apps/v1" "StatefulSet" $.Release.Namespace (include "tskeeper.name" $) }}
+{{- $isInUse := include "tskeeper.runningPodSpec" $ | fromJson }}
 {{- if and $isInUse (not $old) }}
 {{- fail (printf "the Secret %s is missing, and a new password would lock restarted members out. Put the value of quorum.auth.password from a pod's /data/conf/zoo.cfg into a Secret with the key `password`, and name that Secret in members.existingSecret" .) }}
 {{- end }}
