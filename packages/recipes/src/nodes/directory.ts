@@ -163,7 +163,7 @@ async function pinIfWritten(zk: ZooKeeper, path: string, acl: readonly Acl[]): P
     const stat = await retryAcrossSessions(zk, null, () => zk.exists(path))
     if (stat === null || stat.version === 0) return
     const answer = await isContainer(zk, path, null)
-    // An empty write may only count, as in a queue's receipts. If it was a value, its writer has asked for the type too, and pinned it.
+    // An empty write may only count, as in a queue's receipts. A recipe that stores an empty value pins the node itself.
     if (answer === null || (answer && stat.dataLength > 0)) await pinOrWarn(zk, path, acl)
   } catch (error) {
     loggerOf(zk).debug('could not check whether a new directory holds a value', { path, error })

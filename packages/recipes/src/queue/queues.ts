@@ -297,9 +297,9 @@ function clientOf<T, R>(queue: Queue<T, R>): ZooKeeper {
  * queue. The manual's "Edge cases of the guarantees" has the exceptions, and the permissions that producers need for this.
  *
  * **Traffic.** A worker asks the leader for as many jobs as it has free slots, up to 64. After waiting for 100 ms, it starts with one job
- * again, so that idle workers share a burst. Waiting creates no queue, unless `acl` protects it. The server wakes as many workers as there is work for, and they
- * look again three times per session timeout. Servers also answer counts, pages and lookups, so a client's traffic and memory do not grow
- * with the backlog, which is tested up to a million jobs.
+ * again, so that idle workers share a burst. Waiting creates no queue, unless `acl` protects it. The server wakes as many workers as
+ * there is work for, and they look again three times per session timeout. Servers also answer counts, pages and lookups, so a client's
+ * traffic and memory do not grow with the backlog, which is tested up to a million jobs.
  *
  * With Apache's servers, clients use a fallback with the same guarantees. Workers with a `concurrency` of up to 10 then claim side by
  * side, if the queue has no limits. Others take turns, about one batch in three round trips however many they are. Each client lists and

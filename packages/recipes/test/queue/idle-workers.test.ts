@@ -1,7 +1,7 @@
 // What workers do while they have no job, and when the first ones come.
 
 import { createHash } from 'node:crypto'
-import { CREATOR_ALL_ACL, Perm, type ZooKeeper } from '@tskeeper/client'
+import { CREATOR_ALL_ACL, OPEN_ACL, Perm, type ZooKeeper } from '@tskeeper/client'
 import { expect, vi } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue } from '../../src/index.ts'
 import { test } from '../support/queue-routes.ts'
@@ -101,7 +101,7 @@ test('a queue is as closed as its producer makes it, even if a worker without th
 
 test('an idle worker with the option acl keeps its queue protected, and lets it go when it stops', async () => {
   await using world = await World.start({ 'znode.container.checkIntervalMs': '50' })
-  const owner = await world.client({ ...APP, sessionTimeoutMs: 1_500 })
+  const owner = await world.client({ ...APP, sessionTimeoutMs: 3_000 })
   const anonymous = new FifoQueue(await world.client(), '/mails')
   const queue = new FifoQueue(owner, '/mails', { acl: CREATOR_ALL_ACL })
   const stop = new AbortController()
@@ -129,6 +129,22 @@ test('a worker with the option acl that may not create its queue waits for the p
   await watching
   await new FifoQueue(admin, '/shop/mails').put('mail')
   expect(await taking).toMatchObject({ attempt: 1 })
+})
+
+test('a worker with the option acl protects its queue as soon as it may', async () => {
+  await using world = await World.start({})
+  const admin = await world.client(APP)
+  await admin.create('/shop', '', { acl: [...CREATOR_ALL_ACL, { scheme: 'world', id: 'anyone', perms: Perm.read }] })
+  const worker = await world.client({ auth: [{ scheme: 'digest', auth: 'worker:secret' }], sessionTimeoutMs: 3_000 })
+  const watching = untilWatching(worker)
+  const stop = new AbortController()
+  const working = new FifoQueue(worker, '/shop/mails', { acl: CREATOR_ALL_ACL }).process(() => {}, { signal: stop.signal })
+  await watching
+  await admin.setAcl('/shop', OPEN_ACL)
+  await until(async () => (await admin.children('/shop')).includes('mails'))
+  await expect(new FifoQueue(await world.client(), '/shop/mails').put('forged')).rejects.toMatchObject({ code: 'NO_AUTH' })
+  stop.abort()
+  await working
 })
 
 test('whoever may finish jobs may also claim them in a directory of claims that another worker has created', async () => {

@@ -27,13 +27,14 @@ export class CreationWatch {
     return this.#callCount === 0
   }
 
-  /** Resolves when the node may exist. */
-  async wait(zk: ZooKeeper, path: string, signal: AbortSignal): Promise<void> {
+  /** Resolves when the node may exist. `beforeRead` runs each time that it looks for the node. */
+  async wait(zk: ZooKeeper, path: string, signal: AbortSignal, beforeRead: () => Promise<void>): Promise<void> {
     this.#callCount += 1
     this.#viewsByPath.set(path, zk)
     let reading: Promise<unknown> = Promise.resolve()
     try {
       for (;;) {
+        await beforeRead()
         this.#event ??= Promise.withResolvers()
         const event = this.#event.promise
         const stat = await retryInSession(zk, signal, () => (reading = zk.exists(path, { watch: this.#watch })))

@@ -21,7 +21,7 @@ export class JobsDirectory {
     this.#acl = acl
   }
 
-  /** Does nothing for an open ACL. A worker that may not create the directory, or has no room for it, leaves that to the producers. */
+  /** Does nothing for an open ACL. A missing permission or a lack of room is no error, because a producer may create the directory. */
   async protect(signal: AbortSignal): Promise<void> {
     if (isOpenAcl(this.#acl)) return
     this.#isUnused = true

@@ -205,8 +205,7 @@ export class TakeLoop {
     const { home } = this.#queue
     slots.rest?.()
     await checkRootExists(this.#zk, signal)
-    await this.#jobsDirectory.protect(signal)
-    await home.shared.creationWatch.wait(this.#zk, home.paths.entries, signal)
+    await home.shared.creationWatch.wait(this.#zk, home.paths.entries, signal, () => this.#jobsDirectory.protect(signal))
     return { finding: 'again' }
   }
 
