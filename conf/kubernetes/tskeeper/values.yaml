@@ -53,7 +53,7 @@ admin:
 members:
   # A Secret with the key `password`, of at least 16 characters. Only servers that know this password can join the ensemble.
   # Unless set, `helm install` generates one, except if your settings configure quorum.auth.*. `helm template` and Argo CD generate none.
-  # An upgrade never adds a password, because that takes three rolling restarts: see docs/operating/kubernetes.md.
+  # An upgrade adds none to running pods, because that takes three rolling restarts: see docs/operating/kubernetes.md.
   existingSecret: ""
 
 tls:

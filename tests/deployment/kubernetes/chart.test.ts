@@ -398,6 +398,10 @@ test("an upgrade keeps the members' password that the pods have, and only an ens
   await deploy(`${CURRENT},members.existingSecret=mine`)
   await deploy(CURRENT)
   expect(await secretInUse()).toBe('mine')
+  await cluster.kubectl('create', 'secret', 'generic', 'more', '--from-literal=zoo.cfg=quorum.auth.enableSasl=false')
+  await expect(deploy('settingsSecret=more,members.existingSecret=mine')).rejects.toThrow('would let anybody join')
+  expect(await deploy('settingsSecret=more')).toContain('The members have no password')
+  expect(await secretInUse()).toBe('')
 
   await uninstall()
   await deploy(`${CURRENT},settings=quorum.auth.enableSasl=false`)

@@ -8,6 +8,7 @@ Argo CD) `lookup` finds nothing, not even an empty list. A random password would
 {{- $running := include "tskeeper.runningPodSpec" . | fromJson -}}
 {{- if $named -}}
   {{- $named -}}
+{{- else if include "tskeeper.isQuorumAuthOff" . -}}
 {{- else if $running -}}
   {{- range $running.volumes -}}
     {{- if eq .name "members-password" }}{{ dig "secret" "secretName" "" . }}{{ end -}}
@@ -42,12 +43,18 @@ StatefulSet and leave its pods running.
 
 {{- /* Not empty if `settings`, `settingsSecret` or a flag in `environment` has a key that begins with quorum.auth. */ -}}
 {{- define "tskeeper.hasQuorumAuthSettings" -}}
-{{- $lines := .Values.settings | default "" -}}
-{{- with .Values.settingsSecret -}}
-{{- $secret := lookup "v1" "Secret" $.Release.Namespace . -}}
-{{- $lines = printf "%s\n%s" $lines (dig "data" "zoo.cfg" "" $secret | b64dec) -}}
-{{- end -}}
-{{- $isInLines := regexMatch `(?m)^\s*quorum\.auth\.` $lines -}}
+{{- $isInLines := regexMatch `(?m)^\s*quorum\.auth\.` (include "tskeeper.settingsLines" .) -}}
 {{- $isInFlags := contains "-Dzookeeper.quorum.auth." (toJson .Values.environment) -}}
 {{- if or $isInLines $isInFlags }}true{{ end -}}
+{{- end -}}
+
+{{- /* Not empty if the settings make the pods ignore the members' Secret, and give them no other login. */ -}}
+{{- define "tskeeper.isQuorumAuthOff" -}}
+{{- if regexMatch `(?m)^\s*quorum\.auth\.enableSasl\s*[=:]\s*(?i:false)` (include "tskeeper.settingsLines" .) }}true{{ end -}}
+{{- end -}}
+
+{{- /* The lines of `settings` and of `settingsSecret`. */ -}}
+{{- define "tskeeper.settingsLines" -}}
+{{ .Values.settings | default "" }}
+{{ with .Values.settingsSecret }}{{ lookup "v1" "Secret" $.Release.Namespace . | dig "data" "zoo.cfg" "" | b64dec }}{{ end -}}
 {{- end -}}

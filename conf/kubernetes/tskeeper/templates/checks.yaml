@@ -10,6 +10,6 @@
 {{- fail (printf "settings contains %s, which the chart decides: take the line away" .) }}
 {{- end }}
 {{- end }}
-{{- if and (.Values.members | default dict).existingSecret (regexMatch `(?mi)^\s*quorum\.auth\.enableSasl\s*[=:]\s*false` .Values.settings) }}
-{{- fail "members.existingSecret names a password, but quorum.auth.enableSasl=false in settings would let anybody join without it: take the line away" }}
+{{- if and (.Values.members | default dict).existingSecret (include "tskeeper.isQuorumAuthOff" .) }}
+{{- fail "members.existingSecret names a password, but quorum.auth.enableSasl=false in your settings would let anybody join without it: take one of them away" }}
 {{- end }}

@@ -2,7 +2,7 @@
 {{- $old := lookup "v1" "Secret" $.Release.Namespace . }}
 {{- $isInUse := include "tskeeper.runningPodSpec" $ | fromJson }}
 {{- if and $isInUse (not $old) }}
-{{- fail (printf "the Secret %s is missing, and a new password would lock restarted members out. Put the value of quorum.auth.password from a pod's /data/conf/zoo.cfg into a Secret with the key `password`, and name that Secret in members.existingSecret" .) }}
+{{- fail (printf "the Secret %s is missing, and a new password would lock restarted members out. Put the value of quorum.auth.password from a pod's /data/conf/zoo.cfg into the key `password` of a Secret with another name, and name that Secret in members.existingSecret" .) }}
 {{- end }}
 apiVersion: v1
 kind: Secret
