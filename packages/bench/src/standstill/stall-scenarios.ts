@@ -38,8 +38,10 @@ const CREATES_PER_REQUEST = 18_000
 /** The number of children of `/group`: just few enough for the server to process them without yielding. */
 const GROUP_COUNT = 8000
 const OPENED_AT_ONCE = 100
-/** The timeout of the sessions that are left to expire. It is longer than it takes to open all of them. */
+/** The least timeout of the sessions that are left to expire. */
 const SILENT_TIMEOUT_MS = 20_000
+/** None of them may expire while the others are being opened, which takes a slow machine up to this long for each. */
+const OPENING_MS = 2
 
 const member = (index: number): string => `/services/member-${index}`
 const missing = (index: number): string => `/services/missing-${index}`
@@ -224,7 +226,7 @@ async function runCrowd(stage: BenchmarkContext): Promise<void> {
     await until('their connections are closed', async () => (await connectionCount(port)) < OPENED_AT_ONCE)
   })
   await create(writer, () => '/silent')
-  crowd = await gather(stage, '/silent', SILENT_TIMEOUT_MS)
+  crowd = await gather(stage, '/silent', Math.max(SILENT_TIMEOUT_MS, OPENING_MS * sessions))
   await Promise.all(crowd.map((client) => client.request(Op.ping, () => {})))
   await measure('as many sessions expire together', async () => {
     await until(
@@ -259,7 +261,7 @@ async function connectionCount(port: number): Promise<number> {
 }
 
 async function until(what: string, isTrue: () => Promise<boolean>): Promise<void> {
-  const endMs = performance.now() + 2 * SILENT_TIMEOUT_MS
+  const endMs = performance.now() + 4 * SILENT_TIMEOUT_MS
   while (!(await isTrue())) {
     if (performance.now() > endMs) throw new Error(`timed out waiting until ${what}`)
     await sleep(100)
